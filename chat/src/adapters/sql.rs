@@ -19,6 +19,7 @@ mod members;
 #[cfg(feature = "cluster")]
 mod mysql;
 mod numbers;
+mod pool;
 mod purge;
 mod reader;
 mod restore;
@@ -51,7 +52,7 @@ use sqlx::any::AnyRow;
 use sqlx::{Any, AnyPool};
 use std::sync::Arc;
 use std::time::Duration;
-use tx::{Session, Tx};
+use tx::Tx;
 
 /// The SQL store behind all ports that read or write rows. Cheap to clone.
 #[derive(Clone)]
@@ -68,6 +69,8 @@ struct Backend {
     dialect: &'static Dialect,
     /// The address of the server without credentials; `None` for a database in this process.
     address: Option<Arc<str>>,
+    /// Checks that the server accepts a new connection, once for all callers that wait. `None` without a server.
+    probe: Option<Batcher<(), Result<()>>>,
     statement_timeout: Duration,
 }
 
@@ -87,37 +90,6 @@ impl Backend {
                 Error::unavailable(component, format!("{address}: {source}"))
             }
             (error, _) => error,
-        }
-    }
-
-    async fn session(&self, pool: &AnyPool) -> Result<Session> {
-        match pool.acquire().await {
-            Ok(conn) => Ok(Session::new(conn, self.clone())),
-            Err(sqlx::Error::PoolTimedOut) => Err(self.explain_pool_timeout(pool).await),
-            Err(error) => Err(self.error(error)),
-        }
-    }
-
-    /// Finds out why the pool had no connection in time. Its timeout error is the same whether the server is
-    /// unavailable or all connections are in use, so this opens one more connection.
-    async fn explain_pool_timeout(&self, pool: &AnyPool) -> Error {
-        let in_use = || Error::Busy("no database connection was free in time".into());
-        if self.address.is_none() {
-            return in_use();
-        }
-        let connect = async {
-            use sqlx::{ConnectOptions, Connection};
-            let mut conn = pool.connect_options().connect().await?;
-            sqlx::Executor::execute(&mut conn, self.dialect.begin_session).await?;
-            conn.close().await
-        };
-        match tokio::time::timeout(CONNECT_TIMEOUT, connect).await {
-            Ok(Ok(())) => in_use(),
-            Ok(Err(error)) => self.error(error),
-            Err(_) => self.error(sqlx::Error::Io(std::io::Error::new(
-                std::io::ErrorKind::TimedOut,
-                format!("no connection within {CONNECT_TIMEOUT:?}"),
-            ))),
         }
     }
 }
@@ -193,6 +165,3 @@ impl SqlStore {
         session.fetch_optional(sql, bind).await
     }
 }
-
-/// The timeout for opening a connection, including the login.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

@@ -28,6 +28,7 @@ pub(crate) mod database;
 mod faults;
 mod migrations;
 mod numbers;
+mod pool;
 mod private_server;
 mod promises;
 mod restore;

@@ -3,8 +3,6 @@
 use crate::error::Error;
 
 pub(super) struct Dialect {
-    /// Executed once on every new connection.
-    pub(super) begin_session: &'static str,
     /// Starts a transaction that reads one snapshot.
     pub(super) begin_read: &'static str,
     /// Starts a transaction that may write.

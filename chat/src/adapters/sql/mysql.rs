@@ -11,14 +11,18 @@ mod migrate;
 pub use migrate::{DatabaseOwner, Migrated, after_restore, migrate, migrate_for};
 
 use super::dialect::Dialect;
-use super::{Backend, CONNECT_TIMEOUT, SqlStore};
+use super::pool::CONNECT_TIMEOUT;
+use super::tx::with_timeout;
+use super::{Backend, SqlStore};
+use crate::adapters::batcher::Batcher;
 use crate::adapters::endpoint::Endpoint;
 use crate::error::{Error, Result};
 use secrecy::ExposeSecret;
-use sqlx::Executor;
 use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
+use sqlx::{ConnectOptions, Connection, Executor};
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -32,14 +36,17 @@ pub struct MysqlSettings {
     pub connections: u32,
 }
 
+/// Executed on every new connection.
+///
+/// Lock timeouts are short: a statement that waits longer fails with `Busy` and can be retried.
+/// `PIPES_AS_CONCAT` makes `||` concatenate strings, as in SQLite. `wait_timeout` ends the transaction of a process that
+/// was suspended: its lock in `feeds` would stop every other writer of the application.
+const BEGIN_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
+    SET SESSION sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION,\
+    ONLY_FULL_GROUP_BY,PIPES_AS_CONCAT', innodb_lock_wait_timeout = 5, lock_wait_timeout = 10, \
+    wait_timeout = 10";
+
 static MYSQL: Dialect = Dialect {
-    // Lock timeouts are short: a statement that waits longer fails with `Busy` and can be retried.
-    // `PIPES_AS_CONCAT` makes `||` concatenate strings, as in SQLite. `wait_timeout` ends the transaction of a process that
-    // was suspended: its lock in `feeds` would stop every other writer of the application.
-    begin_session: "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
-                    SET SESSION sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION,\
-                    ONLY_FULL_GROUP_BY,PIPES_AS_CONCAT', innodb_lock_wait_timeout = 5, lock_wait_timeout = 10, \
-                    wait_timeout = 10",
     begin_read: "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
                  START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
     begin_write: "START TRANSACTION",
@@ -77,21 +84,43 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
         .before_acquire(|conn, meta| {
             Box::pin(async move {
                 if meta.idle_for > PING_AFTER_IDLE {
-                    sqlx::Connection::ping(conn).await?;
+                    conn.ping().await?;
                 }
                 Ok(true)
             })
         })
         .after_connect(|conn, _| {
-            Box::pin(async move { conn.execute(MYSQL.begin_session).await.map(drop) })
+            Box::pin(async move { conn.execute(BEGIN_SESSION).await.map(drop) })
         })
         .connect_lazy_with(options(settings)?);
+    let options = pool.connect_options();
     let backend = Backend {
         dialect: &MYSQL,
         address: Some(settings.endpoint.address().into()),
+        probe: Some(Batcher::new(move |callers| {
+            probe(options.clone(), callers.len())
+        })),
         statement_timeout: STATEMENT_TIMEOUT,
     };
     Ok(SqlStore::new(pool.clone(), pool, backend))
+}
+
+/// Opens a connection outside of the pool and closes it. Returns the same result for each caller.
+async fn probe(options: Arc<AnyConnectOptions>, callers: usize) -> Vec<Result<()>> {
+    let connect = async {
+        let mut conn = options.connect().await?;
+        conn.execute(BEGIN_SESSION).await?;
+        conn.close().await
+    };
+    let probed = with_timeout(CONNECT_TIMEOUT, connect).await;
+    let probed = probed.map_err(errors::classify);
+    let copy = |_| {
+        probed
+            .as_ref()
+            .copied()
+            .map_err(Error::copy_for_another_caller)
+    };
+    (0..callers).map(copy).collect()
 }
 
 /// The address with the TLS parameters of sqlx. Without `trust.plaintext` the certificate and host name of

@@ -36,6 +36,7 @@ pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore
     let backend = Backend {
         dialect: &SQLITE,
         address: None,
+        probe: None,
         statement_timeout: Duration::MAX,
     };
     let store = SqlStore::new(reads, writes, backend);

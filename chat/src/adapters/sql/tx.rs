@@ -84,14 +84,17 @@ impl Drop for Session {
     }
 }
 
-async fn with_timeout<T>(
+pub(super) async fn with_timeout<T>(
     timeout: Duration,
     statement: impl Future<Output = sqlx::Result<T>>,
 ) -> sqlx::Result<T> {
-    let timed_out = |_| IoError::new(ErrorKind::TimedOut, format!("no answer within {timeout:?}"));
-    tokio::time::timeout(timeout, statement)
-        .await
-        .map_err(timed_out)?
+    let done = tokio::time::timeout(timeout, statement).await;
+    done.map_err(|_| timed_out(timeout))?
+}
+
+/// The error for a server that did not answer within `timeout`.
+pub(super) fn timed_out(timeout: Duration) -> sqlx::Error {
+    IoError::new(ErrorKind::TimedOut, format!("no answer within {timeout:?}")).into()
 }
 
 /// Ends with `commit` or `rollback`. If it is dropped earlier, its connection is closed.

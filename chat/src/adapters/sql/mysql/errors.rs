@@ -6,7 +6,6 @@ use crate::adapters::endpoint::CHECK_ADDRESS;
 use crate::error::Error;
 use sqlx::mysql::MySqlDatabaseError;
 use std::io;
-use std::time::Duration;
 
 /// What an error number means for the caller.
 enum Meaning {
@@ -111,12 +110,6 @@ fn classify_other(error: sqlx::Error) -> Error {
         }
         other => Error::internal(other),
     }
-}
-
-/// The error for a server that did not answer within `limit`.
-pub(in crate::adapters::sql) fn timed_out(limit: Duration) -> sqlx::Error {
-    let problem = format!("no answer within {limit:?}");
-    sqlx::Error::Io(io::Error::new(io::ErrorKind::TimedOut, problem))
 }
 
 fn unavailable(error: &sqlx::Error, check: &str) -> Error {

@@ -17,8 +17,7 @@ impl SqlStore {
     /// Runs `work` on the search index. `None`, without running it, if another process does such work. Stops `work` with an
     /// error if the connection to the server is lost.
     pub async fn with_index_lock<T>(&self, work: impl Future<Output = T>) -> Result<Option<T>> {
-        let conn = self.writes.acquire().await;
-        let mut conn = conn.map_err(|error| self.backend.error(error))?.detach();
+        let mut conn = self.backend.acquire(&self.writes).await?.detach();
         let locked = async {
             conn.execute(CLOSE_WHEN_IDLE).await?;
             conn.fetch_one(LOCK).await

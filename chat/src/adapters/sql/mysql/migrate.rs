@@ -7,7 +7,9 @@
 use super::super::decode::ColumnReader;
 use super::super::restore::{RaisedSequences, raise_every_sequence};
 use super::super::schema::SCHEMA;
-use super::{CONNECT_TIMEOUT, MYSQL, MysqlSettings, errors, open_mysql, options};
+use super::{
+    BEGIN_SESSION, CONNECT_TIMEOUT, MysqlSettings, errors, open_mysql, options, with_timeout,
+};
 use crate::clock;
 use crate::error::{Error, Result};
 use crate::model::InvalidValue;
@@ -60,12 +62,8 @@ pub async fn migrate_for(
 ) -> Result<Migrated> {
     let backend = open_mysql(settings)?.backend;
     let options = options(settings)?;
-    let connect = tokio::time::timeout(CONNECT_TIMEOUT, AnyConnection::connect_with(&options));
-    let no_answer = |_| backend.error(errors::timed_out(CONNECT_TIMEOUT));
-    let mut conn = connect
-        .await
-        .map_err(no_answer)?
-        .map_err(|error| backend.error(error))?;
+    let connected = with_timeout(CONNECT_TIMEOUT, AnyConnection::connect_with(&options)).await;
+    let mut conn = connected.map_err(|error| backend.error(error))?;
     let migrated = migrate_on(&mut conn, &options, owner).await;
     // Closing the connection releases the lock.
     let _ = conn.close().await;
@@ -77,7 +75,7 @@ async fn migrate_on(
     options: &AnyConnectOptions,
     owner: Option<&DatabaseOwner>,
 ) -> Result<Migrated> {
-    conn.execute(MYSQL.begin_session)
+    conn.execute(BEGIN_SESSION)
         .await
         .map_err(errors::classify)?;
     let row = conn.fetch_one(LOCK).await.map_err(errors::classify)?;

@@ -4,7 +4,6 @@ use super::super::dialect::Dialect;
 use crate::error::Error;
 
 pub(in crate::adapters::sql) static SQLITE: Dialect = Dialect {
-    begin_session: "PRAGMA busy_timeout = 5000",
     begin_read: "BEGIN",
     begin_write: "BEGIN IMMEDIATE",
     lock: "",

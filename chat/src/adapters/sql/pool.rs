@@ -1,0 +1,48 @@
+//! Takes a connection from a pool, and finds out why if there is none.
+//!
+//! A pool reports the same timeout whether the server is down, slow, or all connections are in use.
+
+use super::Backend;
+use super::tx::{Session, timed_out};
+use crate::error::{Error, Result};
+use futures::future::BoxFuture;
+use sqlx::pool::PoolConnection;
+use sqlx::{Any, AnyPool};
+use std::time::Duration;
+
+/// How long a caller waits for a connection to a server, including the login.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+/// After this time without a connection, the server is probed.
+const PROBE_DELAY: Duration = Duration::from_secs(2);
+
+impl Backend {
+    /// Boxed, because the future is large, and would be a part of the future of every statement.
+    pub(super) fn session<'a>(&'a self, pool: &'a AnyPool) -> BoxFuture<'a, Result<Session>> {
+        Box::pin(async { Ok(Session::new(self.acquire(pool).await?, self.clone())) })
+    }
+
+    /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does not answer.
+    pub(super) async fn acquire(&self, pool: &AnyPool) -> Result<PoolConnection<Any>> {
+        let Some(probe) = &self.probe else {
+            return pool.acquire().await.map_err(|error| self.error(error));
+        };
+        let mut server_answered = false;
+        let second_attempt = async {
+            tokio::time::sleep(PROBE_DELAY).await;
+            let probed = probe.submit((), 0).await;
+            probed.unwrap_or_else(|| Err(Error::internal("the probe of the database panicked")))?;
+            server_answered = true;
+            // The first attempt may be waiting for a connection that the network has lost.
+            Ok(pool.acquire().await)
+        };
+        let acquired = tokio::select! {
+            biased;
+            first = pool.acquire() => first,
+            second = second_attempt => second.map_err(|error| self.with_address(error))?,
+        };
+        acquired.map_err(|error| match error {
+            sqlx::Error::PoolTimedOut if !server_answered => self.error(timed_out(CONNECT_TIMEOUT)),
+            error => self.error(error),
+        })
+    }
+}
