@@ -22,7 +22,7 @@ make_backends() {
 
 # A small ingress controller of our own, because building Traefik takes six minutes.
 make_ingress() {
-    (cd "$here/ingress" && build "$1/layer/controller" '' .)
+    program "$1/layer/controller" ./ingress ''
     "$here/archive" "$1/controller.tar" localhost/ingress:2 '{"User": "65532:65532", "Entrypoint": ["/controller"]}' "$1/layer"
     rm -r "$1/layer"
 }

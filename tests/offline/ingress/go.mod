@@ -1,3 +1,0 @@
-module controller
-
-go 1.26
