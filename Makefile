@@ -19,7 +19,7 @@ TEST := cargo test --locked --workspace --features $(EVERYTHING)
 # Prints how long each test took. The option is unstable, which tests/test-runner permits.
 TIMES := --config 'target."cfg(all())".runner=["$(CURDIR)/tests/test-runner"]' -- -Zunstable-options --report-time
 # What these targets compile is linted, too, so that `make lint` and the tests need only one build.
-lint test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/lint
+lint generated test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/lint
 # Generated input is the same in each run, so that no change fails by chance.
 test: export PROPTEST_RNG_SEED := 1
 # The servers run only for minutes, see tests/offline/stack.
@@ -53,8 +53,9 @@ test-control-plane: ## test the operator and the charts on a real API server wit
 		$(TEST) --test control_plane $(TIMES)
 	tests/offline/control-plane tests/charts/install
 
+# The test is named so that the dependencies get the same features as in `make test`, and are not compiled again.
 generated: ## regenerate crds/, the expected children of the samples, and the charts' copies of dashboards/
-	cargo build --locked --workspace --features $(EVERYTHING) --bin chat-operator
+	cargo build --locked --workspace --features $(EVERYTHING) --bin chat-operator --test control_plane
 	@operator=$${CARGO_TARGET_DIR:-target}/debug/chat-operator; \
 	write() { local text; text=$$("$$operator" "$${@:2}"); echo "$$text" > "$$1"; }; \
 	write crds/chatsystem.yaml crd; \
