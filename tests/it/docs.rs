@@ -63,7 +63,7 @@ fn every_guarantee_and_failure_window_names_its_test() {
             assert!(names_a_test, "{name} names no test: {line}");
         }
     }
-    for number in 1..=64 {
+    for number in 1..=65 {
         let name = format!("W{number}");
         assert_eq!(rows.get(name.as_str()), Some(&1), "rows of {name}");
     }

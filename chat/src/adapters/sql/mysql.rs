@@ -11,7 +11,7 @@ mod migrate;
 pub use migrate::{DatabaseOwner, Migrated, after_restore, migrate, migrate_for};
 
 use super::dialect::Dialect;
-use super::pool::CONNECT_TIMEOUT;
+use super::pool::{CONNECT_TIMEOUT, PROBE_DELAY};
 use super::tx::with_timeout;
 use super::{Backend, SqlStore};
 use crate::adapters::batcher::Batcher;
@@ -70,6 +70,8 @@ const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection that was idle for longer is tested with a ping before it is used.
 const PING_AFTER_IDLE: Duration = Duration::from_secs(1);
+/// Without an answer to the ping, the connection is replaced. A failover can drop all connections silently.
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Idle connections are closed after one to two times this, before the server closes them (`wait_timeout`).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -84,7 +86,7 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
         .before_acquire(|conn, meta| {
             Box::pin(async move {
                 if meta.idle_for > PING_AFTER_IDLE {
-                    conn.ping().await?;
+                    with_timeout(PING_TIMEOUT, conn.ping()).await?;
                 }
                 Ok(true)
             })
@@ -112,7 +114,8 @@ async fn probe(options: Arc<AnyConnectOptions>, callers: usize) -> Vec<Result<()
         conn.execute(BEGIN_SESSION).await?;
         conn.close().await
     };
-    let probed = with_timeout(CONNECT_TIMEOUT, connect).await;
+    // Its callers wait no longer, and later ones wait for the next probe.
+    let probed = with_timeout(CONNECT_TIMEOUT - PROBE_DELAY, connect).await;
     let probed = probed.map_err(errors::classify);
     let copy = |_| {
         probed

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 /// How long a caller waits for a connection to a server, including the login.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
-/// After this time without a connection, the server is probed.
-const PROBE_DELAY: Duration = Duration::from_secs(2);
+/// After this time without a connection, the server is probed. If it refuses the probe, the caller waits no longer.
+pub(super) const PROBE_DELAY: Duration = Duration::from_secs(2);
 
 impl Backend {
     /// Boxed, because the future is large, and would be a part of the future of every statement.
