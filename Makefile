@@ -53,7 +53,7 @@ test-control-plane: ## test the operator and the charts on a real API server wit
 		$(TEST) --test control_plane $(TIMES)
 	tests/offline/control-plane tests/charts/install
 
-# The test is named so that the dependencies get the same features as in `make test`, and are not compiled again.
+# With --test, the dependencies get the same features as in `make test`, and are not compiled again.
 generated: ## regenerate crds/, the expected children of the samples, and the charts' copies of dashboards/
 	cargo build --locked --workspace --features $(EVERYTHING) --bin chat-operator --test control_plane
 	@operator=$${CARGO_TARGET_DIR:-target}/debug/chat-operator; \

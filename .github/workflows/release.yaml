@@ -1,5 +1,6 @@
 # Publishes a release when a tag like v0.1.0 is pushed. Started by hand for a branch, it tests and builds, but publishes nothing.
 # The steps are scripts in release/, which tests/release runs without GitHub.
+# They install Kubernetes, Helm and crane with the conda of GitHub's machines ubuntu-24.04.
 name: Release
 on:
   push:
