@@ -178,16 +178,14 @@ impl AlertTest {
     /// The API still accepts messages, but they wait in the queue.
     pub(super) async fn lock_table(&mut self) {
         let system = self.system.clone();
-        let lock =
-            tokio::spawn(
-                async move { system.sql("LOCK TABLES messages WRITE; SELECT SLEEP(900)") },
-            );
+        // The named lock identifies the connection. Reading the process list fails while a statement in it has binary values.
+        let lock = "DO GET_LOCK('alerts', 0); LOCK TABLES messages WRITE; SELECT SLEEP(900)";
+        let lock = tokio::spawn(async move { system.sql(lock) });
         let clients = self.start_clients(6, 2);
         self.wait_until_firing(&["ChatCommandsWait", "ChatRequestsSlow"])
             .await;
         drop(clients);
-        let find = "SELECT id FROM information_schema.processlist WHERE info = 'SELECT SLEEP(900)'";
-        let found = self.system.sql(find);
+        let found = self.system.sql("SELECT IS_USED_LOCK('alerts')");
         let id = found.lines().last().expect("the table is locked");
         self.system.sql(&format!("KILL QUERY {id}"));
         lock.await
