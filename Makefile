@@ -51,7 +51,9 @@ test-long: ## the campaigns: tests with many rounds, one after the other, resumi
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops
 	RUST_TEST_THREADS=8 tests/offline/control-plane bash -c '"$$@" && $(TEST) --test control_plane -- --ignored --exact rights::every_right_was_used' then-rights \
 		$(TEST) --test control_plane $(TIMES)
-	tests/offline/control-plane tests/charts/install
+	for part in kubernetes kubernetes_old kubernetes_oldest; do \
+		CONTROL_PLANE_PART=$$part tests/offline/control-plane tests/charts/install; \
+	done
 
 # With --test, the dependencies get the same features as in `make test`, and are not compiled again.
 generated: ## regenerate crds/, the expected children of the samples, and the charts' copies of dashboards/

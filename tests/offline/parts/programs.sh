@@ -24,8 +24,14 @@ conda_forge() {
 make_helm() { conda_forge "$1" "kubernetes-helm=$(version helm)" helm; }
 make_actionlint() { conda_forge "$1" "actionlint=$(version actionlint)" actionlint; }
 make_crane() { conda_forge "$1" "crane=$(version crane)" crane; }
+
+# control_plane OUT PART: copies the programs of the control plane, in the version of PART.
+control_plane() { conda_forge "$1" "kubernetes-server=$(version "$2")" kube-apiserver kube-controller-manager kube-scheduler; }
+
+make_kubernetes_oldest() { control_plane "$1" kubernetes_oldest; }
+make_kubernetes_old() { control_plane "$1" kubernetes_old; }
 make_kubernetes() {
-    conda_forge "$1" "kubernetes-server=$(version kubernetes)" kube-apiserver kube-controller-manager kube-scheduler
+    control_plane "$1" kubernetes
     conda_forge "$1" "kubernetes-node=$(version kubernetes)" kubeadm kubelet kube-proxy
 }
 
