@@ -6,7 +6,7 @@
 
 use super::distance::distance;
 use super::fold::{fold, is_ignored};
-use super::words::{Kind, Token, dashed, joined, kind};
+use super::words::{Kind, Token, dashed, joined, kind, split};
 use super::{RULES, Rules};
 use std::ops::Range;
 
@@ -289,7 +289,7 @@ impl<'a> Chunk<'a> {
         if text.is_empty() {
             return None;
         }
-        let (is_excluded, text) = match text.strip_prefix('-') {
+        let (has_dash, text) = match text.strip_prefix('-') {
             Some(text) => (true, text),
             None => (false, text),
         };
@@ -304,6 +304,11 @@ impl<'a> Chunk<'a> {
                 (Quote::None, word, rest)
             }
         };
+        // White space before the first word ends a dash, as in a message. Otherwise a text could exclude itself.
+        let is_excluded = has_dash
+            && split(&dashed(text))
+                .first()
+                .is_some_and(Token::follows_dash);
         let chunk = Self {
             text,
             is_excluded,
@@ -316,7 +321,6 @@ impl<'a> Chunk<'a> {
 #[cfg(test)]
 mod tests {
     use super::super::words;
-    use super::super::words::split;
     use super::*;
     use proptest::prelude::*;
 
@@ -425,6 +429,7 @@ mod tests {
             ("kernel -wifi", "kernel wi-fi", false),
             ("tar -xzf", "run tar -xzf", true),
             ("tar -xzf", "run tar xzf", false),
+            ("cut -\" a", "cut -\" a", true),
         ] {
             assert_eq!(
                 match_text(query, text).is_some(),
@@ -463,8 +468,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_text_is_found_by_itself(text in any::<String>()) {
-            let text = text.replace('"', "");
+        fn a_text_is_found_by_itself(text in prop_oneof![any::<String>(), "[ab \"'(¨-]{1,12}"]) {
             if !words(&text).is_empty() {
                 prop_assert!(match_text(&text, &text).is_some());
             }

@@ -56,7 +56,7 @@ pub(super) fn tokens(text: &str) -> Vec<Token> {
     let mut extras = Vec::new();
     for word in tokens.chunk_by(|_, next| next.continues_word()) {
         let range = word[0].range.start..word[word.len() - 1].range.end;
-        let dashed = (word[0].before == Before::Dash).then(|| vec![dashed(&word[0].text)]);
+        let dashed = word[0].follows_dash().then(|| vec![dashed(&word[0].text)]);
         for extra in joined(word, split).into_iter().chain(dashed) {
             let extra = std::iter::once(SEPARATOR.to_owned()).chain(extra);
             extras.extend(extra.map(|text| Token {
@@ -147,6 +147,11 @@ pub(super) fn dashed(token: &str) -> String {
 }
 
 impl Token {
+    /// Whether this token begins a word with a dash before it, such as `-xzf`.
+    pub(super) fn follows_dash(&self) -> bool {
+        self.before == Before::Dash
+    }
+
     /// Whether there is at most a hyphen or an apostrophe between this token and the one before it.
     pub(super) fn continues_word(&self) -> bool {
         matches!(self.before, Before::Joiner | Before::Token(_))
