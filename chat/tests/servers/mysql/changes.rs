@@ -16,10 +16,16 @@ use sqlx::any::AnyPoolOptions;
 use sqlx::{AnyPool, Row};
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
+use tokio::sync::Notify;
+
+/// The transaction that gets this id commits only after the reader has passed it.
+const LATE_ID: u32 = 10;
 
 /// A log of created messages, whose positions are the ids of its rows. It stores nothing else.
-struct AutoIncrementLog(AnyPool);
+struct AutoIncrementLog {
+    pool: AnyPool,
+    reader_has_passed: Notify,
+}
 
 #[async_trait]
 impl Writer for AutoIncrementLog {
@@ -30,18 +36,18 @@ impl Writer for AutoIncrementLog {
             ..ExistingRows::default()
         };
         let plan = plan(&existing);
-        let mut tx = self.0.begin().await.map_err(Error::internal)?;
+        let mut tx = self.pool.begin().await.map_err(Error::internal)?;
         for change in plan.changes.values().flatten() {
             let message = change.message.unwrap_or(change.chat);
-            sqlx::query("INSERT INTO unlocked (message) VALUES (?)")
+            let inserted = sqlx::query("INSERT INTO unlocked (message) VALUES (?)")
                 .bind(message.as_i64())
                 .execute(&mut *tx)
                 .await
                 .map_err(Error::internal)?;
+            if inserted.last_insert_id() == Some(LATE_ID.into()) {
+                self.reader_has_passed.notified().await;
+            }
         }
-        // Transactions do not commit in the order in which they wrote.
-        let pause = Duration::from_millis(rand::random_range(0..5));
-        tokio::time::sleep(pause).await;
         tx.commit().await.map_err(Error::internal)?;
         Ok(plan)
     }
@@ -51,7 +57,7 @@ impl Writer for AutoIncrementLog {
 impl ChangeLog for AutoIncrementLog {
     async fn last_change(&self, _: AppId) -> Result<EventId> {
         let row = sqlx::query("SELECT COALESCE(MAX(id), 0) FROM unlocked")
-            .fetch_one(&self.0)
+            .fetch_one(&self.pool)
             .await
             .map_err(Error::internal)?;
         Ok(event_id(row.get(0)))
@@ -67,11 +73,14 @@ impl ChangeLog for AutoIncrementLog {
         id: EventId,
         limit: usize,
     ) -> Result<Option<Vec<LoggedChange>>> {
+        if id.position > u64::from(LATE_ID) {
+            self.reader_has_passed.notify_one();
+        }
         let sql = "SELECT id, message FROM unlocked WHERE id > ? ORDER BY id LIMIT ?";
         let rows = sqlx::query(sql)
             .bind(i64::try_from(id.position).unwrap())
             .bind(i64::try_from(limit).unwrap())
-            .fetch_all(&self.0)
+            .fetch_all(&self.pool)
             .await
             .map_err(Error::internal)?;
         let changes = rows.iter().map(|row| {
@@ -114,7 +123,10 @@ async fn a_reader_misses_changes_whose_positions_come_from_an_auto_increment(ser
     let url = database.endpoint().url;
     let pool = AnyPoolOptions::new().max_connections(10);
     let pool = pool.connect(url.expose_secret()).await.unwrap();
-    let log = Arc::new(AutoIncrementLog(pool));
+    let log = Arc::new(AutoIncrementLog {
+        pool,
+        reader_has_passed: Notify::new(),
+    });
     let sql = database.store();
     let store = Store {
         writer: log.clone(),
@@ -127,7 +139,7 @@ async fn a_reader_misses_changes_whose_positions_come_from_an_auto_increment(ser
     let panic = test.await.unwrap_err().into_panic();
     let text = panic.downcast_ref::<String>().unwrap();
     assert!(text.contains("the reader missed changes"), "{text}");
-    log.0.close().await;
+    log.pool.close().await;
     sql.close().await;
 }
 
