@@ -1,4 +1,4 @@
-//! Takes a connection from a pool, and finds out why if there is none.
+//! Takes a connection from a pool. While a caller waits, a probe checks that the server accepts connections.
 //!
 //! A pool reports the same timeout whether the server is down, slow, or all connections are in use.
 
