@@ -44,6 +44,10 @@ spec:
       jsonPath: .status.backlog
       name: Backlog
       type: integer
+    - description: External URL of the API
+      jsonPath: .status.url
+      name: URL
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date

@@ -105,6 +105,12 @@ use serde::{Deserialize, Serialize};
         description = "Estimated number of commands waiting in the queues, two significant digits"
     ),
     printcolumn(
+        name = "URL",
+        type_ = "string",
+        json_path = ".status.url",
+        description = "External URL of the API"
+    ),
+    printcolumn(
         name = "Age",
         type_ = "date",
         json_path = ".metadata.creationTimestamp"

@@ -256,6 +256,7 @@ fn kubectl_get_shows_the_most_important_columns() {
             "API",
             "Workers",
             "Backlog",
+            "URL",
             "Age"
         ]
     );
