@@ -28,7 +28,7 @@ CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY_ROOT := $(HOME)/.cache/chatsystem/cargo-deny-$(CARGO_DENY_VERSION)
 CARGO_DENY := $(CARGO_DENY_ROOT)/bin/cargo-deny
 
-.PHONY: help run run-stack test test-long test-control-plane soak check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
+.PHONY: help run run-stack test test-as-root test-long test-control-plane soak check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
 
 help: ## list the targets
 	@echo "ChatSystem: make run, then follow what it prints."
@@ -41,8 +41,13 @@ run: ## build and start the chat on 127.0.0.1:8080, data in ./data (PROFILE=dev 
 run-stack: ## the same as several processes on real servers, which it starts if needed; make stack-down stops them
 	@PROFILE=$(PROFILE) tests/run-stack
 
-test: ## run every test that needs no Kubernetes, on servers it starts and stops (running ones are left running)
-	tests/stack with $(TEST) --tests $(TIMES)
+test: ## run the tests that need no Kubernetes, on the servers it can start; ends with what was skipped
+	tests/skips tests/stack with $(TEST) --tests $(TIMES)
+
+# Root builds in its own home directory, so that all files in yours remain yours.
+test-as-root: ## the same by sudo, skipping nothing: installs Debian packages, and starts servers from them
+	sudo --set-home env "PATH=$$PATH" "RUSTUP_HOME=$$(rustup show home)" FAIL_ON_SKIP=1 \
+		bash -c 'CARGO_TARGET_DIR=$$HOME/.cache/chatsystem/target make test'
 
 test-long: ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
 	tests/stack with tests/resumable test-long $(TEST) --test it -- campaigns
@@ -76,6 +81,7 @@ fmt: ## check the formatting
 
 lint: ## clippy with warnings denied, also of what a build without a cluster links, and the library without any driver
 	cargo build --locked --workspace --all-targets --features $(EVERYTHING)
+	cargo build --locked --workspace --test control_plane --features $(EVERYTHING)
 	cargo clippy --locked -p chat -p standalone -p bench -- -D warnings
 	cargo check --locked -p chat --no-default-features
 

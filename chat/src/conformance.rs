@@ -20,6 +20,7 @@ pub mod reader;
 pub mod search;
 pub mod sequences;
 pub mod servers;
+pub mod skip;
 pub mod upkeep;
 pub mod webhooks;
 pub mod writer;
@@ -27,3 +28,6 @@ pub mod writer;
 pub use fixture::Store;
 pub use memory_search::MemorySearch;
 pub use mutated::mutated;
+
+/// The scripts that install programs and start servers without Docker.
+const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/offline");

@@ -21,6 +21,7 @@ mod prometheus;
 mod readme;
 mod restart;
 mod restore;
+mod skips;
 mod soak;
 mod tenants;
 mod traces;

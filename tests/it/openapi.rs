@@ -2,7 +2,7 @@
 //! use data from earlier responses. No response may be a server error or deviate from the document, and every request
 //! that the document allows must be accepted. `openapi.py` lists the rules that the document cannot express.
 
-use chat::conformance::servers::skip;
+use chat::conformance::skip::{require_programs, require_success};
 use e2e::program::{ADMIN_KEY, Program};
 use e2e::seed::Seed;
 use std::path::Path;
@@ -17,13 +17,9 @@ async fn responses_to_generated_requests_match_the_openapi_document() {
 
 /// Returns the summary of Schemathesis. Empty if it cannot be installed.
 pub(crate) async fn run_schemathesis(seed: Seed, limit: &str) -> String {
-    let installed = run(schemathesis(&["--version"])).await;
-    if !installed.status.success() {
-        let why = String::from_utf8_lossy(&installed.stderr);
-        skip(&format!(
-            "tests/schemathesis cannot be installed: {}",
-            why.trim()
-        ));
+    let is_installed = require_programs(&["python3:python3", "pip3:python3-pip"])
+        && require_success("Schemathesis from PyPI", &mut schemathesis(&["--version"]));
+    if !is_installed {
         return String::new();
     }
     let dir = tempfile::tempdir().expect("a directory can be made");

@@ -1,6 +1,6 @@
 //! Webhooks to receivers that fail, to the internal network, and to the receiver in docs/live.md.
 
-use chat::conformance::servers::skip;
+use chat::conformance::skip::require_programs;
 use e2e::client::{Client, Response};
 use e2e::eventually::eventually;
 use e2e::kubernetes::repository;
@@ -237,9 +237,8 @@ async fn a_webhook_never_reaches_the_internal_network_and_its_state_says_why() {
 
 #[tokio::test]
 async fn the_receiver_in_the_documentation_accepts_only_signed_requests() {
-    let python = Command::new("python3").arg("--version").output();
-    if !python.is_ok_and(|python| python.status.success()) {
-        return skip("there is no python3");
+    if !require_programs(&["python3:python3"]) {
+        return;
     }
     let page = std::fs::read_to_string(repository("docs/live.md")).unwrap();
     let code = page.split("```python\n").nth(1).unwrap();

@@ -3,11 +3,10 @@
 use crate::eventually::eventually;
 use crate::process::Process;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use chat::conformance::servers::skip;
+use chat::conformance::skip::require_programs;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
-use std::path::Path;
 use std::process::{ChildStdout, Command};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -28,15 +27,9 @@ pub struct Chromium {
 }
 
 impl Chromium {
-    /// Installs Chromium if it is missing. Prints `SKIPPED` and returns `None` if that is impossible.
+    /// Skips the test and returns `None` if Chromium is missing.
     pub async fn start() -> Option<Self> {
-        let install = Path::new(env!("CARGO_MANIFEST_DIR")).join("offline/install-missing");
-        let mut install = Command::new(install);
-        install.args(["chromium:chromium", "chromedriver:chromium-driver"]);
-        let installed = spawn_blocking(move || install.output()).await;
-        let installed = installed.expect("running a program does not panic");
-        if !installed.is_ok_and(|output| output.status.success()) {
-            skip("the Debian packages chromium and chromium-driver cannot be installed");
+        if !require_programs(&["chromium:chromium", "chromedriver:chromium-driver"]) {
             return None;
         }
         let dir = tempfile::tempdir().expect("a directory can be made");

@@ -1,6 +1,7 @@
 //! Runs the README's tour as it is written, except for the address, the key, and that it waits for the index until the
 //! message is found instead of for a fixed time.
 
+use chat::conformance::skip::require_programs;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -19,6 +20,9 @@ const WITH_KEY: &str = r#"curl() { command curl --header "Authorization: Bearer 
 
 /// Runs the tour at `base`, such as `http://127.0.0.1:8080`. Panics unless every response is as the README describes it.
 pub async fn run_at(base: &str, key: Option<&str>) {
+    if !require_programs(&["curl:curl"]) {
+        return;
+    }
     let tour = read_tour();
     for replaced in [ADDRESS, PAUSE] {
         assert!(

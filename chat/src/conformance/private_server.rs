@@ -2,12 +2,10 @@
 //!
 //! `tests/offline/serve` starts it. Its ports stay reserved while it is down.
 
-use super::servers;
-use std::os::unix::fs::MetadataExt;
+use super::skip::require_success;
+use super::{OFFLINE, servers};
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
-
-const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/offline");
 
 /// Killed when dropped, and when the thread that started it ends.
 pub struct PrivateServer {
@@ -26,13 +24,11 @@ impl PrivateServer {
 
     /// The same with additional arguments for the server's command line.
     pub async fn start_with(name: &str, arguments: &'static [&'static str]) -> Option<Self> {
-        servers::address(name)?;
-        if !is_root_on_linux() {
-            servers::skip(
-                "this test starts its own server, which needs root on Debian or a derivative",
-            );
+        let mut is_possible = Command::new(format!("{OFFLINE}/is-possible"));
+        if !require_success("root, to start and kill servers", &mut is_possible) {
             return None;
         }
+        servers::address(name)?;
         let service = match name {
             servers::MYSQL => "mysql",
             servers::MARIADB => "mariadb",
@@ -97,9 +93,9 @@ impl PrivateServer {
 
     fn signal(&self, signal: &str) {
         let pid = self.process.as_ref().expect("the server runs").id();
-        let sent = Command::new("kill")
-            .args([signal, &pid.to_string()])
-            .status();
+        // The program `kill` is not installed everywhere; that of the shell is.
+        let kill = format!("kill {signal} {pid}");
+        let sent = Command::new("sh").args(["-c", &kill]).status();
         assert!(sent.expect("kill runs").success());
     }
 
@@ -118,11 +114,6 @@ impl PrivateServer {
             .status();
         assert!(done.expect("the client runs").success());
     }
-}
-
-/// In Linux, `/proc/self` belongs to the user of this process.
-fn is_root_on_linux() -> bool {
-    std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
 }
 
 impl Drop for PrivateServer {

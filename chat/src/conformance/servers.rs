@@ -1,9 +1,9 @@
 //! The addresses of the real servers that tests run against.
 //!
 //! `make stack-up` starts the servers and writes their addresses to a file. `make test` passes the
-//! addresses on in the environment and sets `STACK_REQUIRED`, so that a test without its server fails
-//! instead of being skipped.
+//! addresses on in the environment.
 
+use super::skip::skip;
 use std::env;
 
 /// MySQL, with an account that has all privileges.
@@ -29,24 +29,8 @@ pub const CA_FILE: &str = "STACK_CA_FILE";
 pub fn address(name: &str) -> Option<String> {
     let address = env::var(name).ok().filter(|address| !address.is_empty());
     if address.is_none() {
-        skip(&format!(
-            "{name} is not set; `make stack-up` starts the servers"
-        ));
+        let need = "the servers of a cluster, which are started if Docker is running";
+        skip(need, &format!("{name} is not set; see `make stack-up`"));
     }
     address
-}
-
-/// Skips a test for this reason: prints `SKIPPED`, or panics if `STACK_REQUIRED` is set.
-#[expect(
-    clippy::disallowed_methods,
-    clippy::print_stderr,
-    reason = "only tests call this, and these variables are no settings"
-)]
-pub fn skip(why: &str) {
-    let required = env::var_os("STACK_REQUIRED").is_some_and(|word| !word.is_empty());
-    assert!(
-        !required,
-        "{why}; STACK_REQUIRED is set, so this test must run"
-    );
-    eprintln!("SKIPPED: {why}");
 }

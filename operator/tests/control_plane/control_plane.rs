@@ -105,18 +105,13 @@ impl ControlPlane {
 
 #[expect(
     clippy::disallowed_methods,
-    clippy::print_stderr,
     reason = "it reads no settings of a program"
 )]
 pub(crate) fn required_env(name: &str) -> Option<String> {
-    let read = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
-    let value = read(name);
+    let value = std::env::var(name).ok().filter(|text| !text.is_empty());
     if value.is_none() {
-        assert!(
-            read("CONTROL_PLANE_REQUIRED").is_none(),
-            "{name} is not set, and CONTROL_PLANE_REQUIRED says that this test must run"
-        );
-        eprintln!("SKIPPED: {name} is not set; `make test-control-plane` sets it");
+        let why = format!("{name} is not set; `make test-control-plane` sets it");
+        chat::conformance::skip::skip("a control plane", &why);
     }
     value
 }
