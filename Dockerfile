@@ -1,8 +1,8 @@
-# The images of ChatSystem, one per program: `docker build --target api .`, or `worker`, or `operator`. `make images` builds
-# all of them, also without Docker. `docker build --target downloads --output DIR .` writes chatctl and chat-standalone to DIR.
+# The images of ChatSystem, one per program: `docker build --target standalone .`, or `api`, `worker` or `operator`. `make images`
+# builds all of them, also without Docker. `docker build --target downloads --output DIR .` writes chatctl and chat-standalone to DIR.
 #
-# The programs run as user 65532, stop on SIGTERM and write no files, so the root file system can be mounted read-only. The
-# images have no shell, only the C library and the certificates of public authorities.
+# The programs run as user 65532, stop on SIGTERM and write no files outside of a volume, so the root file system can be mounted
+# read-only. The images have no shell, only the C library and the certificates of public authorities.
 
 # The same version as in rust-toolchain.toml.
 ARG RUST=1.95.0
@@ -28,13 +28,14 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
     cargo build --locked --profile ${PROFILE} -p operator \
     && install -D --target-directory=/programs /target/${PROFILE}/*/chat-operator
 
-FROM source AS standalone
+FROM source AS chat-standalone
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/target \
     cargo build --locked --profile ${PROFILE} -p ctl -p standalone \
-    && install -D --target-directory=/programs /target/${PROFILE}/*/chatctl /target/${PROFILE}/*/chat-standalone
+    && install -D --target-directory=/programs /target/${PROFILE}/*/chatctl /target/${PROFILE}/*/chat-standalone \
+    && mkdir /empty
 
 FROM scratch AS downloads
-COPY --from=standalone /programs/ /
+COPY --from=chat-standalone /programs/ /
 
 FROM gcr.io/distroless/cc-debian13:nonroot AS program
 ARG VERSION=dev
@@ -64,3 +65,15 @@ LABEL org.opencontainers.image.title=chat-operator \
       org.opencontainers.image.description="Turns a ChatSystem resource into a running system"
 COPY --from=chat-operator /programs/chat-operator /usr/local/bin/chat-operator
 ENTRYPOINT ["/usr/local/bin/chat-operator"]
+
+FROM program AS standalone
+LABEL org.opencontainers.image.title=chat-standalone \
+      org.opencontainers.image.description="ChatSystem in one process, and its command line client"
+COPY --from=chat-standalone /programs/ /usr/local/bin/
+# A new volume gets the owner of this directory.
+COPY --from=chat-standalone --chown=65532:65532 /empty /data
+# tests/offline/images reads this line.
+ENV CHAT_DATA_DIR=/data CHAT_LISTEN=0.0.0.0:8080 CHAT_ADMIN_LISTEN=0.0.0.0:8081 CHAT_AUTH_MODE=keys
+VOLUME /data
+EXPOSE 8080 8081
+ENTRYPOINT ["/usr/local/bin/chat-standalone"]

@@ -1,134 +1,129 @@
-# The servers that ChatSystem needs as a cluster, for trying it out and for tests: `docker compose up`.
+# The whole chat on MySQL, Redis, RabbitMQ and Elasticsearch, built from this directory.
 #
-# For development only: the passwords are in this file, Elasticsearch has none, and there is one small instance of each
-# server. All ports are on the loopback interface:
+#   docker compose up                  then open http://127.0.0.1:8080
+#   docker compose down --volumes      also deletes the data
 #
-#   MySQL          mysql://root:development@127.0.0.1:23306
-#   MariaDB        mysql://root:development@127.0.0.1:23316
-#   Redis          redis://127.0.0.1:23379, with TLS on 23380
-#   RabbitMQ       amqp://chatsystem:development@127.0.0.1:23672, with TLS on 23671, management on http://127.0.0.1:23673
-#   Elasticsearch  http://127.0.0.1:23920
-#
-# `make stack-up` starts them and writes these addresses to a file for the tests.
+# For trying it out only: the API needs no keys, the passwords are in this file, and there is no TLS. The servers of the
+# tests are in tests/compose.yaml.
 name: chatsystem
 
+x-servers: &servers
+  CHAT_MYSQL_URL: mysql://chat:development@mysql:3306/chat
+  CHAT_REDIS_URL: redis://redis:6379
+  CHAT_RABBITMQ_URL: amqp://chat:development@rabbitmq:5672/%2f
+  CHAT_RABBITMQ_MANAGEMENT_URL: http://chat:development@rabbitmq:15672
+  CHAT_ELASTICSEARCH_URL: http://elasticsearch:9200
+  CHAT_TLS_INSECURE: mysql,redis,rabbitmq,elasticsearch
+
+x-prepared: &prepared
+  migrate: {condition: service_completed_successfully}
+  topology: {condition: service_completed_successfully}
+
+x-worker: &worker
+  build: {context: ., target: worker}
+  environment: *servers
+  read_only: true
+
+x-patience: &patience
+  interval: 2s
+  timeout: 5s
+  retries: 150
+
 services:
+  api:
+    build: {context: ., target: api}
+    environment:
+      <<: *servers
+      CHAT_LISTEN: 0.0.0.0:8080
+      # Everyone who reaches the port can read and change all data. To publish it on another address, set CHAT_AUTH_MODE
+      # to keys, and set CHAT_ADMIN_KEY and a random CHAT_SIGNING_KEY.
+      CHAT_AUTH_MODE: none-on-any-address
+      CHAT_SIGNING_KEY: only-for-a-chat-that-needs-no-keys
+      CHAT_RATE_LIMIT: "off"
+      CHAT_PAGE: "on"
+    read_only: true
+    ports:
+      - "127.0.0.1:8080:8080"
+    depends_on: *prepared
+
+  worker:
+    <<: *worker
+    command: [run]
+    depends_on: *prepared
+
+  reconcile:
+    <<: *worker
+    command: [reconcile, --every, "60"]
+    depends_on: *prepared
+
+  migrate:
+    <<: *worker
+    command: [migrate]
+    depends_on:
+      mysql: {condition: service_healthy}
+
+  topology:
+    <<: *worker
+    command: [topology]
+    depends_on:
+      redis: {condition: service_healthy}
+      rabbitmq: {condition: service_healthy}
+      elasticsearch: {condition: service_healthy}
+
   mysql:
-    image: mysql:8.4
-    command:
-      - --disable-log-bin
-      - --innodb-buffer-pool-size=256M
-      - --max-connections=500
-      - --skip-name-resolve
-      - --ssl-ca=/tls/ca.pem
-      - --ssl-cert=/tls/server.pem
-      - --ssl-key=/tls/server.key
+    image: mysql:9
+    command: [--disable-log-bin, --skip-name-resolve]
     environment:
       MYSQL_ROOT_PASSWORD: development
-    ports:
-      - "127.0.0.1:23306:3306"
+      MYSQL_DATABASE: chat
+      MYSQL_USER: chat
+      MYSQL_PASSWORD: development
     volumes:
       - mysql:/var/lib/mysql
-      - ./tests/certificates:/tls:ro
     healthcheck:
+      <<: *patience
       # Over TCP, because the temporary server that initialises a new volume listens only on its Unix socket.
       test: [CMD, mysqladmin, ping, --host=127.0.0.1, --user=root, --password=development, --silent]
-      interval: 2s
-      timeout: 5s
-      retries: 60
-
-  mariadb:
-    image: mariadb:11.8
-    command:
-      - --innodb-buffer-pool-size=256M
-      - --max-connections=500
-      - --skip-name-resolve
-      - --ssl-ca=/tls/ca.pem
-      - --ssl-cert=/tls/server.pem
-      - --ssl-key=/tls/server.key
-    environment:
-      MARIADB_ROOT_PASSWORD: development
-    ports:
-      - "127.0.0.1:23316:3306"
-    volumes:
-      - mariadb:/var/lib/mysql
-      - ./tests/certificates:/tls:ro
-    healthcheck:
-      test: [CMD, healthcheck.sh, --connect, --innodb_initialized]
-      interval: 2s
-      timeout: 5s
-      retries: 60
 
   redis:
     image: redis:8
-    command: >-
-      redis-server --maxmemory-policy noeviction --tls-port 6380 --tls-auth-clients no
-      --tls-ca-cert-file /tls/ca.pem --tls-cert-file /tls/server.pem --tls-key-file /tls/server.key
-    ports:
-      - "127.0.0.1:23379:6379"
-      - "127.0.0.1:23380:6380"
+    command: [redis-server, --maxmemory-policy, noeviction]
     volumes:
       - redis:/data
-      - ./tests/certificates:/tls:ro
     healthcheck:
+      <<: *patience
       test: [CMD, redis-cli, ping]
-      interval: 2s
-      timeout: 5s
-      retries: 30
 
   rabbitmq:
     image: rabbitmq:4-management
     # The host name is part of the node name, under which RabbitMQ stores its data, so it must not change.
     hostname: rabbitmq
     environment:
-      RABBITMQ_DEFAULT_USER: chatsystem
+      RABBITMQ_DEFAULT_USER: chat
       RABBITMQ_DEFAULT_PASS: development
-    ports:
-      - "127.0.0.1:23671:5671"
-      - "127.0.0.1:23672:5672"
-      - "127.0.0.1:23673:15672"
     volumes:
       - rabbitmq:/var/lib/rabbitmq
-      - ./tests/certificates:/tls:ro
-    configs:
-      - {source: rabbitmq, target: /etc/rabbitmq/conf.d/20-tls.conf}
     healthcheck:
+      <<: *patience
       # Not rabbitmq-diagnostics: it runs as root, and if it is faster than the broker, it creates a cookie that the broker
       # cannot read.
       test: [CMD, bash, -c, "exec 3<> /dev/tcp/127.0.0.1/5672"]
-      interval: 2s
-      timeout: 5s
-      retries: 60
 
   elasticsearch:
-    image: elasticsearch:9.1.4
+    image: elasticsearch:8.19.21
     environment:
       discovery.type: single-node
       xpack.security.enabled: "false"
       cluster.routing.allocation.disk.threshold_enabled: "false"
-      ES_JAVA_OPTS: -Xms1g -Xmx1g
-    ports:
-      - "127.0.0.1:23920:9200"
+      ES_JAVA_OPTS: -Xms512m -Xmx512m
     volumes:
       - elasticsearch:/usr/share/elasticsearch/data
     healthcheck:
-      test: [CMD-SHELL, "curl -sf 'http://127.0.0.1:9200/_cluster/health?wait_for_status=yellow&timeout=1s'"]
-      interval: 3s
-      timeout: 5s
-      retries: 60
-
-configs:
-  rabbitmq:
-    content: |
-      listeners.ssl.default = 5671
-      ssl_options.cacertfile = /tls/ca.pem
-      ssl_options.certfile = /tls/server.pem
-      ssl_options.keyfile = /tls/server.key
-      ssl_options.verify = verify_none
+      <<: *patience
+      test: [CMD, bash, -c, "exec 3<> /dev/tcp/127.0.0.1/9200"]
 
 volumes:
   mysql:
-  mariadb:
   redis:
   rabbitmq:
   elasticsearch:

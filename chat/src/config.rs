@@ -113,11 +113,11 @@ pub struct Serving {
     #[arg(long, env = "CHAT_LISTEN", default_value = "127.0.0.1:8080", value_parser = parse::address)]
     pub listen: SocketAddr,
     /// none: no authentication; loopback addresses only. keys: every request needs an application's key or the admin
-    /// key.
+    /// key. none-on-any-address: like none, for a container whose port is published only on loopback.
     #[arg(long, env = "CHAT_AUTH_MODE", default_value = "none")]
     auth_mode: AuthMode,
-    /// The key for creating and listing applications. Required by chat-standalone if CHAT_AUTH_MODE=keys; without it,
-    /// chat-api allows neither. 16 to 255 printable ASCII characters, no comma. To replace it without an interruption,
+    /// The key for creating and listing applications. Without it, chat-api allows neither, and chat-standalone keeps one
+    /// in its data directory. 16 to 255 printable ASCII characters, no comma. To replace it without an interruption,
     /// set the old and the new key, separated by a comma.
     #[arg(long = "admin-key-file", env = "CHAT_ADMIN_KEY_FILE", value_name = "PATH",
           default_value = "$CHAT_ADMIN_KEY", value_parser = parse::secret)]
@@ -163,6 +163,7 @@ pub enum Switch {
 enum AuthMode {
     None,
     Keys,
+    NoneOnAnyAddress,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -174,7 +175,7 @@ pub enum LogFormat {
 /// Who may use the API.
 #[derive(Clone, Debug)]
 pub enum Auth {
-    /// Everyone. Only allowed when `listen` is a loopback address.
+    /// Everyone who can connect, except for pages of other websites.
     None,
     Keys {
         /// The keys for creating and listing applications: two while one replaces the other. Without any, neither is
@@ -195,6 +196,7 @@ impl Serving {
         })?;
         match self.auth_mode {
             AuthMode::Keys => Ok(Auth::Keys { admin_keys }),
+            AuthMode::NoneOnAnyAddress => Ok(Auth::None),
             AuthMode::None if is_local(self.listen) => Ok(Auth::None),
             AuthMode::None => {
                 let text = format!(

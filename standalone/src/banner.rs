@@ -5,12 +5,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 /// `api` and `admin` are the addresses that were actually bound, so port 0 is shown as the port that was
-/// chosen.
+/// chosen. `show_key` is the command that prints the admin key, if the key is in the data directory.
 pub(crate) fn banner(
     api: SocketAddr,
     admin: SocketAddr,
     data_dir: &Path,
     auth: &Auth,
+    show_key: Option<&str>,
     has_page: bool,
 ) -> String {
     let (api, admin) = (reachable(api), reachable(admin));
@@ -31,6 +32,9 @@ pub(crate) fn banner(
         }
         Auth::Keys { .. } => r#" -H "Authorization: Bearer $CHAT_ADMIN_KEY""#,
     };
+    let set_key = show_key.map_or_else(String::new, |command| {
+        format!("The admin key is in the data directory. This reads it:\n\n  CHAT_ADMIN_KEY=$({command})\n\n")
+    });
     let post = format!("curl -s{key} -H 'Content-Type: application/json'");
     format!(
         r#"ChatSystem {version}
@@ -41,7 +45,7 @@ pub(crate) fn banner(
   Metrics  http://{admin}/metrics
   Data     {data_dir}
 
-Try it:
+{set_key}Try it:
 
   TOKEN=$({post} http://{api}/api/v1/applications -d '{{"name":"Demo"}}' | grep -o '"token":"[^"]*' | cut -d'"' -f4)
   {post} http://{api}/api/v1/applications/$TOKEN/chats -d '{{"name":"General"}}'
@@ -71,7 +75,7 @@ mod tests {
     fn shown(api: &str, auth: &Auth) -> String {
         let admin = "127.0.0.1:8081".parse().unwrap();
         let data_dir = Path::new("/data/chat");
-        banner(api.parse().unwrap(), admin, data_dir, auth, true)
+        banner(api.parse().unwrap(), admin, data_dir, auth, None, true)
     }
 
     #[test]

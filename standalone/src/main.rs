@@ -4,9 +4,10 @@
 
 mod backup;
 mod banner;
+mod key_command;
+mod keys;
 mod lock;
 mod run;
-mod signing_key;
 
 use chat::config::Standalone;
 use clap::{Parser, Subcommand};
@@ -36,6 +37,8 @@ enum Command {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
+    /// Print the admin key that is kept in the data directory.
+    AdminKey,
 }
 
 fn main() -> ExitCode {
@@ -43,6 +46,7 @@ fn main() -> ExitCode {
         Some(Command::Backup { file }) => {
             cli::print(&cli::block_on(backup::backup(&settings.data_dir, &file))?)
         }
+        Some(Command::AdminKey) => cli::print(&keys::show_admin_key(&settings)?),
         Some(Command::Run) | None => {
             cli::start_logging(&settings.process)?;
             cli::block_on(run::run(&settings))

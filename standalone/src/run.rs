@@ -5,12 +5,12 @@
 //! answered one is already stored; the unused numbers become gaps.
 
 use crate::banner::banner;
-use crate::{lock, signing_key};
+use crate::{key_command, keys, lock};
 use anyhow::{Context, Result};
 use api::{ApiSettings, ServeLimits};
 use chat::adapters::webhook_client::HttpWebhookClient;
 use chat::backends::{EmbeddedSettings, open_embedded};
-use chat::config::{Auth, Standalone, invalid, problem};
+use chat::config::{Auth, Standalone};
 use chat::shutdown;
 use cli::{bind, print};
 use std::sync::Arc;
@@ -23,16 +23,18 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(9_500);
 /// Runs until a stop signal, then shuts down.
 pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     let mut api_settings = ApiSettings::new(&settings.serving, settings.page, &settings.webhooks)?;
-    if matches!(&api_settings.auth, Auth::Keys { admin_keys } if admin_keys.is_empty()) {
-        let text = "is not set; CHAT_AUTH_MODE=keys requires it or CHAT_ADMIN_KEY_FILE";
-        let example = "at-least-16-random-characters";
-        return Err(invalid(&[problem("CHAT_ADMIN_KEY", text, example)]).into());
-    }
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
     let data_dir = std::path::absolute(&settings.data_dir)?;
     let _lock = lock::lock(&data_dir)?;
     if api_settings.signing_keys.is_empty() {
-        api_settings.signing_keys = signing_key::load(&data_dir)?;
+        api_settings.signing_keys = keys::signing_keys(&data_dir)?;
+    }
+    let mut show_key = None;
+    if let Auth::Keys { admin_keys } = &mut api_settings.auth
+        && admin_keys.is_empty()
+    {
+        admin_keys.push(keys::admin_key(&data_dir)?.into());
+        show_key = Some(key_command::for_this_process(&data_dir));
     }
     let api_listener = bind(settings.serving.listen, "CHAT_LISTEN").await?;
     let admin_listener = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
@@ -55,6 +57,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
         admin_listener.local_addr()?,
         &data_dir,
         &api_settings.auth,
+        show_key.as_deref(),
         api_settings.page,
     );
     if let Err(error) = print(&banner) {

@@ -6,6 +6,7 @@ mod campaigns;
 mod cluster;
 mod commands;
 mod connections;
+mod containers;
 mod contract;
 mod crash_points;
 mod deliveries;

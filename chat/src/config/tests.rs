@@ -47,7 +47,10 @@ fn the_error_for_a_wrong_value_says_why() {
         ("--number-block=0", "0 is not in 1..=100000"),
         ("--number-block=many", "invalid digit found in string"),
         ("--fold-interval-ms=9", "9 is not in 10..=3600000"),
-        ("--auth-mode=jwt", "[possible values: none, keys]"),
+        (
+            "--auth-mode=jwt",
+            "[possible values: none, keys, none-on-any-address]",
+        ),
         ("--trusted-proxies=11", "11 is not in 0..=10"),
         ("--cors-origins=*", "it would allow every website"),
         ("--cors-origins=https://a/", "not an origin"),
@@ -65,7 +68,7 @@ fn the_error_for_a_wrong_value_says_why() {
 }
 
 #[test]
-fn without_keys_only_loopback_is_allowed() {
+fn without_keys_only_loopback_is_allowed_by_default() {
     for listen in [
         "127.0.0.1:1",
         "127.9.9.9:1",
@@ -89,6 +92,11 @@ fn without_keys_only_loopback_is_allowed() {
             ..with_keys(KEY)
         };
         assert!(with_keys.auth().is_ok());
+        let explicit = Serving {
+            listen,
+            ..standalone(&["--auth-mode=none-on-any-address"]).serving
+        };
+        assert!(matches!(explicit.auth(), Ok(Auth::None)));
     }
 }
 

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step fails the test")]
 
+mod admin_key;
 mod backup;
 mod http;
 mod lifecycle;

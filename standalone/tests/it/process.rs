@@ -57,7 +57,7 @@ impl ChatProcess {
     }
 
     /// Returns once the banner is printed.
-    fn spawn(mut command: Command, data_dir: &Path, key: Option<&'static str>) -> Self {
+    pub(crate) fn spawn(mut command: Command, data_dir: &Path, key: Option<&'static str>) -> Self {
         let log = data_dir.with_extension("log");
         let to_log = std::fs::File::options()
             .create(true)

@@ -34,11 +34,10 @@ fn all_invalid_settings_are_reported_with_examples() {
 }
 
 #[test]
-fn an_admin_key_is_required_valid_and_in_one_place() {
+fn an_admin_key_must_be_valid_and_in_one_place() {
     let dir = tempdir().unwrap();
     let keys = ("CHAT_AUTH_MODE", "keys");
     for (settings, problem) in [
-        (vec![keys], "CHAT_ADMIN_KEY: is not set"),
         (
             vec![keys, ("CHAT_ADMIN_KEY", "tell-nobody")],
             "CHAT_ADMIN_KEY: has 11 characters; 16 are required",
