@@ -1,6 +1,6 @@
 # Publishes a release when a tag like v0.1.0 is pushed. Started by hand for a branch, it tests and builds, but publishes nothing.
 # The steps are scripts in release/, which tests/release runs without GitHub.
-# They install Kubernetes, Helm and crane with the conda of GitHub's machines ubuntu-24.04.
+# They install Helm and crane with the conda of GitHub's machines ubuntu-24.04.
 name: Release
 on:
   push:
@@ -12,20 +12,17 @@ permissions:
 concurrency: release-${{ github.ref }}
 
 jobs:
-  test:
+  notes:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 5
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - run: release/notes "$GITHUB_REF_NAME" > /dev/null
         if: github.ref_type == 'tag'
-      # The tests need 20 GB, which not all of these machines have. AppArmor would apply its rules for the MySQL of this machine to
-      # that of the tests.
-      - run: |
-          sudo rm -rf /usr/local/lib/android /usr/share/dotnet
-          sudo aa-teardown
-      # Some tests kill servers or configure networks. OFFLINE=1: Debian's servers and cluster, as wherever .ci/run has no Docker.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" OFFLINE=1 .ci/run
+
+  test:
+    needs: notes
+    uses: ./.github/workflows/checks.yaml
 
   build:
     strategy:
