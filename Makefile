@@ -141,8 +141,8 @@ stack-down: ## stop what stack-up started, and delete its data
 images: ## make the programs' images, with Docker or without; archives in target/images (PROFILE=dev builds faster)
 	@PROFILE=$(IMAGE_PROFILE) tests/cluster/images
 
-cluster-up: ## start a real Kubernetes of three nodes by kind, with Docker or without; the first time takes minutes
-	@tests/cluster/up
+cluster-up: ## start a Kubernetes of three nodes by kind, with the images and an ingress controller; takes minutes
+	@PROFILE=$(IMAGE_PROFILE) tests/cluster/prepare
 
 cluster-down: ## delete the cluster of cluster-up
 	@tests/cluster/down

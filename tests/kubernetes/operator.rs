@@ -72,6 +72,7 @@ fn previews(system: &System) -> [String; 2] {
     std::fs::write(file, resource.to_string()).expect("the file can be written");
     documented_commands("docs/operations.md", "### Preview").map(|commands: String| {
         let commands = commands.replace(":NEXT", &format!(":{NEXT_VERSION}"));
+        let commands = commands.replace("REGISTRY/", "ghcr.io/chatsystem/");
         let bash = ["-euo", "pipefail", "-c", &commands];
         let preview = run(Command::new("bash").args(bash).current_dir(dir.path()), "");
         preview.unwrap_or_else(|error| panic!("{commands}: {error}"))

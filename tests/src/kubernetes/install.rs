@@ -168,15 +168,16 @@ impl System {
     }
 }
 
-/// The two commands in the README that install a system, with the files of this repository in place of the published ones.
+/// The two commands in the README that install a system, as they are written. After a release, the files of this
+/// repository replace the published ones.
 fn documented_commands() -> [String; 2] {
     let readme = std::fs::read_to_string(repository("README.md"));
     let mut blocks = shell_blocks(&readme.expect("README.md can be read")).into_iter();
-    let block = blocks.find(|block| block.contains(CHARTS) && block.contains(SAMPLES));
+    let block = blocks.find(|block| block.starts_with("helm install "));
     let block = block
         .expect("the README installs a system")
-        .replace(CHARTS, &repository("charts/"))
-        .replace(SAMPLES, &repository("examples/"));
+        .replace(CHARTS, "charts/")
+        .replace(SAMPLES, "examples/");
     let (install, apply) = block
         .trim_end()
         .split_once("\nkubectl ")
@@ -185,7 +186,8 @@ fn documented_commands() -> [String; 2] {
 }
 
 fn run_bash(command: &str) {
-    let ran = run(Command::new("bash").args(["-euc", command]), "");
+    let mut bash = Command::new("bash");
+    let ran = run(bash.args(["-euc", command]).current_dir(repository("")), "");
     ran.unwrap_or_else(|error| panic!("{command}: {error}"));
 }
 
