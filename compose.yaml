@@ -87,7 +87,7 @@ services:
 
   redis:
     image: redis:8
-    command: [redis-server, --maxmemory-policy, noeviction]
+    command: [redis-server, --maxmemory-policy, noeviction, --protected-mode, "no"]
     volumes:
       - redis:/data
     healthcheck:
