@@ -5,16 +5,16 @@
 //! indexes the result of `words` and answers a `Query` like `Query::match_tokens`. It never receives the text that
 //! the user typed.
 
-mod distance;
 mod fold;
 mod highlight;
 mod query;
+mod typos;
 mod words;
 
-pub use distance::distance;
 pub use fold::fold;
 pub use highlight::highlight;
 pub use query::{MatchKind, Piece, Query};
+pub use typos::{Typos, distance};
 pub use words::words;
 
 /// The version of `fold` and `words`. An index remembers the version that its words were made by, and an older one is

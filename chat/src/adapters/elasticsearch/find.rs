@@ -9,7 +9,7 @@ use super::schema::{
     tenant_words,
 };
 use crate::model::{Millis, Number};
-use crate::ops::search::{MatchKind, Piece};
+use crate::ops::search::{MatchKind, Piece, Typos};
 use crate::ports::{Hit, Hits, Position, SearchRequest, Sort};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -97,16 +97,33 @@ fn kind_query(words: &Vocabulary, piece: &Piece) -> Value {
         }
     }
     for (token, typos) in piece.typos() {
-        let typo = json!({ "fuzzy": { words.field: {
+        kinds.push(scored(typo_query(words, token, typos), MatchKind::Typo));
+    }
+    json!({ "dis_max": { "queries": kinds } })
+}
+
+/// Matches the words that may have been meant by this token.
+fn typo_query(words: &Vocabulary, token: &str, typos: Typos) -> Value {
+    match typos {
+        Typos::AtMost(typos) => json!({ "fuzzy": { words.field: {
             "value": words.term(token),
             "fuzziness": typos,
             "prefix_length": words.exact_prefix_length(),
             "max_expansions": MAX_TYPOS,
             "transpositions": true,
-        }}});
-        kinds.push(scored(typo, MatchKind::Typo));
+        }}}),
+        // `fuzzy` would also replace and remove letters. The token has only letters, so none of it is a wildcard.
+        Typos::MissingLetter => {
+            let places = token
+                .char_indices()
+                .map(|(at, letter)| at + letter.len_utf8());
+            let patterns = places.map(|at| {
+                let (before, after) = token.split_at(at);
+                json!({ "wildcard": { words.field: words.term(&format!("{before}?{after}")) } })
+            });
+            json!({ "bool": { "should": patterns.collect::<Vec<_>>() } })
+        }
     }
-    json!({ "dis_max": { "queries": kinds } })
 }
 
 fn scored(filter: Value, kind: MatchKind) -> Value {

@@ -3,7 +3,7 @@
 //! A Levenshtein automaton walks the term dictionary, so only similar words are visited.
 
 use super::schema::Vocabulary;
-use crate::ops::search::{Piece, distance};
+use crate::ops::search::{Piece, Typos};
 use levenshtein_automata::{DFA, Distance, LevenshteinAutomatonBuilder, SINK_STATE};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -20,8 +20,8 @@ pub(super) fn typos(
     piece: &Piece,
 ) -> tantivy::Result<Vec<Term>> {
     let mut terms = Vec::new();
-    for (wanted, max_typos) in piece.typos() {
-        terms.extend(typos_of(searcher, words, wanted, max_typos)?);
+    for (wanted, allowed) in piece.typos() {
+        terms.extend(typos_of(searcher, words, wanted, allowed)?);
     }
     Ok(terms)
 }
@@ -30,13 +30,13 @@ fn typos_of(
     searcher: &Searcher,
     words: &Vocabulary,
     wanted: &str,
-    max_typos: usize,
+    allowed: Typos,
 ) -> tantivy::Result<Vec<Term>> {
     // With the number of typos, closest first.
     let mut typos = BTreeSet::new();
     let first: String = wanted.chars().take(1).collect();
     let start = words.key(&first);
-    let automaton = TypoAutomaton::new(&words.key(""), wanted, max_typos);
+    let automaton = TypoAutomaton::new(&words.key(""), wanted, allowed.max_distance());
     for segment in searcher.segment_readers() {
         let index = segment.inverted_index(words.field)?;
         let terms = index
@@ -49,7 +49,7 @@ fn typos_of(
             let Some(word) = words.word(terms.key()) else {
                 continue;
             };
-            if let Some(count @ 1..) = distance(wanted, word, max_typos) {
+            if let Some(count) = allowed.count(wanted, word) {
                 typos.insert((count, word.to_owned()));
                 if typos.len() > MAX_TYPOS {
                     typos.pop_last();
@@ -122,6 +122,7 @@ mod tests {
     use super::super::TantivyIndex;
     use super::super::find::tests::{message, request};
     use super::*;
+    use crate::ops::search::distance;
     use crate::ports::Search;
     use proptest::prelude::*;
 

@@ -143,10 +143,10 @@ pub async fn a_phrase_may_end_with_the_first_letter_of_many_words(search: Arc<dy
 /// Compares the engine with `Query::match_tokens` on texts of a small vocabulary in which most words are
 /// prefixes or typos of others.
 pub async fn a_search_finds_exactly_the_texts_that_its_query_matches(search: Arc<dyn Search>) {
-    const WORDS: [&str; 30] = [
-        "a", "ab", "abc", "acb", "abcd", "abdc", "abcdef", "abcdfe", "bacdef", "abxxef",
-        "abcdefgh", "kern", "kernel", "kernels", "kenrel", "kernal", "karnel", "vernel", "日",
-        "本", "日本", "🚀", "é", "été", "ab-c", "abc'd", "-ab", "12", "v4.1", "v4.12",
+    const WORDS: [&str; 32] = [
+        "a", "ab", "abc", "acb", "abcd", "abdc", "abxcd", "abcde", "abcdef", "abcdfe", "bacdef",
+        "abxxef", "abcdefgh", "kern", "kernel", "kernels", "kenrel", "kernal", "karnel", "vernel",
+        "日", "本", "日本", "🚀", "é", "été", "ab-c", "abc'd", "-ab", "12", "v4.1", "v4.12",
     ];
     let tenant = Tenant::new(&search);
     let mut random = Random(7);

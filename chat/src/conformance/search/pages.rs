@@ -29,6 +29,14 @@ pub async fn exact_matches_come_before_prefix_and_typo_matches(search: Arc<dyn S
         .map(|hit| hit.score)
         .collect();
     assert!(scores.is_sorted_by(|a, b| a > b), "{scores:?}");
+
+    let tenant = Tenant::new(&search);
+    tenant.put_texts(&["helo", "helot", "hello"]).await;
+    let request = SearchRequest {
+        sort: Sort::Relevance,
+        ..tenant.request("helo")
+    };
+    tenant.expect_hits(request, &[(1, 1), (1, 2), (1, 3)]).await;
 }
 
 pub async fn the_worst_matching_piece_decides_the_order(search: Arc<dyn Search>) {

@@ -4,9 +4,9 @@
 //! `-foo` those without the word. There is no other syntax: everything else is text, so a query
 //! cannot have a syntax error.
 
-use super::distance::distance;
 use super::fold::{fold, is_ignored};
-use super::words::{Kind, Token, dashed, joined, kind, split};
+use super::typos::Typos;
+use super::words::{Token, dashed, joined, split};
 use super::{RULES, Rules};
 use std::ops::Range;
 
@@ -155,12 +155,11 @@ impl Piece {
         self.is_prefix
     }
 
-    /// The phrases that may have typos, each with its only token and the number of typos. The first character must be
-    /// correct.
-    pub fn typos(&self) -> impl Iterator<Item = (&str, usize)> {
+    /// The phrases that may have typos, each as its only token.
+    pub fn typos(&self) -> impl Iterator<Item = (&str, Typos)> {
         let phrases = self.phrases.iter().filter(|_| self.may_have_typos);
         phrases.filter_map(|phrase| match phrase.as_slice() {
-            [token] => Some((token.as_str(), max_typos(token))).filter(|(_, typos)| *typos > 0),
+            [token] => Some((token.as_str(), Typos::allowed_in(token)?)),
             _ => None,
         })
     }
@@ -197,31 +196,17 @@ impl Piece {
         if self.is_prefix && token.starts_with(wanted) {
             return Some(MatchKind::Prefix);
         }
-        let typos = match self.may_have_typos && phrase.len() == 1 {
-            true => max_typos(wanted),
-            false => 0,
-        };
-        let may_be_typo = typos > 0 && token.chars().next() == wanted.chars().next();
-        (may_be_typo && distance(wanted, token, typos).is_some()).then_some(MatchKind::Typo)
+        if !self.may_have_typos || phrase.len() > 1 {
+            return None;
+        }
+        let typos = Typos::allowed_in(wanted)?.count(wanted, token);
+        typos.map(|_| MatchKind::Typo)
     }
 
     fn excludes(&self, tokens: &[&str]) -> bool {
         self.matches(tokens)
             .any(|(_, kind)| kind == MatchKind::Exact)
             && !tokens.contains(&self.dashed().as_str())
-    }
-}
-
-/// How many typos are allowed in a token. None in numbers, and none in short words, where a typo usually makes
-/// another word.
-fn max_typos(token: &str) -> usize {
-    if token.chars().next().and_then(kind) != Some(Kind::Letter) {
-        return 0;
-    }
-    match token.chars().count() {
-        0..=4 => 0,
-        5..=8 => 1,
-        _ => 2,
     }
 }
 
@@ -402,6 +387,8 @@ mod tests {
             ("kernel pan", "Kernel panic!", Some(Prefix)),
             ("kenrel pan", "Kernel panic!", Some(Typo)),
             ("kern panic", "Kernel panic!", None),
+            ("helo", "Hello", Some(Typo)),
+            ("hell world", "Hello, world", Some(Typo)),
             ("vernel", "kernel", None),
             ("kernle", "kernels", None),
             ("misunderstnading", "a missunderstanding", Some(Typo)),

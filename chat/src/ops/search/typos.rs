@@ -1,4 +1,47 @@
-//! How many typing mistakes lie between two words.
+//! Which typos a word of a query may have, and how many lie between two words.
+
+use super::words::{Kind, kind};
+
+/// The typos that a word may have. Its first letter must be correct.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Typos {
+    /// One letter is missing.
+    MissingLetter,
+    /// At most this `distance`.
+    AtMost(usize),
+}
+
+impl Typos {
+    /// `None` for numbers, and for words so short that a typo usually makes another word.
+    pub(super) fn allowed_in(word: &str) -> Option<Self> {
+        if word.chars().next().and_then(kind) != Some(Kind::Letter) {
+            return None;
+        }
+        match word.chars().count() {
+            0..=3 => None,
+            4 => Some(Self::MissingLetter),
+            5..=8 => Some(Self::AtMost(1)),
+            _ => Some(Self::AtMost(2)),
+        }
+    }
+
+    pub fn max_distance(self) -> usize {
+        match self {
+            Self::MissingLetter => 1,
+            Self::AtMost(typos) => typos,
+        }
+    }
+
+    /// The number of typos in `typed`, if `meant` was meant. `None` if they are not allowed, or if the words are equal.
+    pub fn count(self, typed: &str, meant: &str) -> Option<usize> {
+        let is_candidate = typed.chars().next() == meant.chars().next()
+            && (self != Self::MissingLetter || meant.chars().count() > typed.chars().count());
+        if !is_candidate {
+            return None;
+        }
+        distance(typed, meant, self.max_distance()).filter(|count| *count > 0)
+    }
+}
 
 /// The number of insertions, deletions, substitutions and swaps of neighbours that turn `a` into `b`,
 /// where no character is touched twice (optimal string alignment); `None` when more than `limit`.
