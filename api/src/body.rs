@@ -5,6 +5,7 @@ use crate::fields::{self, Fields, RequestBody, WHOLE_BODY, json_type};
 use crate::middleware::RequestContext;
 use crate::problem_type::ProblemType;
 use crate::router::ApiState;
+use crate::serve::BODY_TIMEOUT;
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
@@ -16,16 +17,11 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Semaphore;
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
 pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
-/// How much of an oversized body is read and discarded. Otherwise a client that is still sending would see a
-/// connection reset instead of the response.
-const MAX_DRAINED_BYTES: usize = 4 * 1024 * 1024;
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The parsed body of a request.
 pub(crate) struct JsonBody<T>(pub(crate) T);
@@ -59,7 +55,7 @@ async fn receive(request: Request, api: &ApiState) -> Result<Vec<u8>, HttpProble
     }
     let context = RequestContext::of(&parts);
     context.record(|record| record.permit = None);
-    let received = tokio::time::timeout(TIMEOUT, read_body(body, &api.body_memory)).await;
+    let received = tokio::time::timeout(BODY_TIMEOUT, read_body(body, &api.body_memory)).await;
     let permit = api.acquire_permit()?;
     context.record(|record| record.permit = Some(permit));
     let Ok(received) = received else {
@@ -123,7 +119,6 @@ async fn read_body(mut body: Body, memory: &Semaphore) -> Result<Vec<u8>, HttpPr
         HttpProblem::new(ProblemType::BodyTooLarge, detail)
     };
     if body.size_hint().lower() > MAX_BODY_BYTES as u64 {
-        drain(body).await;
         return Err(too_large());
     }
     let reserve = |bytes: usize| {
@@ -139,7 +134,6 @@ async fn read_body(mut body: Body, memory: &Semaphore) -> Result<Vec<u8>, HttpPr
         reserved.merge(reserve(chunk.len())?);
         received.extend_from_slice(&chunk);
         if received.len() > MAX_BODY_BYTES {
-            drain(body).await;
             return Err(too_large());
         }
     }
@@ -155,16 +149,6 @@ async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpProblem> {
         }
     }
     Ok(None)
-}
-
-async fn drain(mut body: Body) {
-    let mut drained = 0;
-    while let Ok(Some(data)) = next_chunk(&mut body).await {
-        drained += data.len();
-        if drained > MAX_DRAINED_BYTES {
-            return;
-        }
-    }
 }
 
 fn parse<T: RequestBody>(body: &[u8]) -> Result<T, HttpProblem> {

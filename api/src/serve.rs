@@ -4,6 +4,7 @@
 //! delays its TCP acknowledgements.
 
 mod connection;
+mod unread_body;
 
 use crate::client_address::bucket_address;
 use axum::Router;
@@ -19,6 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, Id, JoinSet, yield_now};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
+pub(crate) use unread_body::BODY_TIMEOUT;
 
 /// Longer than any common proxy keeps its connections: nginx and AWS 60 seconds, Google 600
 /// (<https://cloud.google.com/load-balancing/docs/https#timeouts_and_retries>). If the server closed first, a request

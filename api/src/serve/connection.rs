@@ -1,6 +1,7 @@
 //! Serves one connection, and records what it is doing, so that the server knows which connections it can close.
 
 use super::cancelled;
+use super::unread_body::SharedBody;
 use axum::Router;
 use http::header::{CONNECTION, HeaderValue};
 use http::{Request, Version};
@@ -87,11 +88,14 @@ impl Connection {
             let is_http2 = request.version() == Version::HTTP_2;
             let in_progress = self.begin_request(is_http2);
             request.extensions_mut().insert(Arc::clone(&self));
-            let response = router.clone().call(request);
+            let (head, body) = request.into_parts();
+            let body = SharedBody::new(body, &head.headers);
+            let response = router.clone().call(Request::from_parts(head, body.clone()));
             async move {
                 let mut response = response.await?;
-                // HTTP/2 has a frame for this, GOAWAY.
-                if !is_http2 && in_progress.0.shutdown.is_cancelled() {
+                let is_usable = body.discard_rest().await && !in_progress.0.shutdown.is_cancelled();
+                // In HTTP/2, an unread body ends only its stream, and GOAWAY announces a stop.
+                if !is_http2 && !is_usable {
                     let close = HeaderValue::from_static("close");
                     response.headers_mut().insert(CONNECTION, close);
                 }

@@ -285,6 +285,68 @@ async fn a_body_that_is_too_large_is_refused_while_it_is_being_sent() {
     assert!(read_response(&mut stream).await.starts_with("HTTP/1.1 413"));
 }
 
+/// Panics if the response lets the client send another request, but the server does not answer that one.
+async fn expect_usable_or_announced(stream: &mut TcpStream, response: &str) {
+    if response.contains("\r\nconnection: close\r\n") {
+        return expect_closed(stream).await;
+    }
+    send(stream, GET).await;
+    let next = read_response(stream).await;
+    assert!(next.starts_with("HTTP/1.1 200"), "{next} after {response}");
+}
+
+#[tokio::test]
+async fn a_response_that_is_ready_before_the_body_leaves_the_connection_usable_or_says_that_it_does_not()
+ {
+    let server = start_server(10).await;
+    let chunked = |head: String| head.replace("content-length: 2", "transfer-encoding: chunked");
+    let large = "x".repeat(300_000);
+    for (status, head, body) in [
+        (404, post("/applications/none/chats", 2), "{}"),
+        (404, post("/nothing", 2), "{}"),
+        (404, chunked(post("/nothing", 2)), "2\r\n{}\r\n0\r\n\r\n"),
+        (405, post("/chats", 2), "{}"),
+        (
+            403,
+            post("/applications", 2).replace("localhost", "example.com"),
+            "{}",
+        ),
+        (400, post("/applications?colour=red", 2), "{}"),
+        (400, chunked(post("/applications", 2)), "not a chunk\r\n"),
+        (413, post("/applications", large.len()), &large),
+        (200, post("/applications", 2).replace("POST", "GET"), "{}"),
+        // hyper refuses this head by itself.
+        (400, post("/applications", 2).replace(": 2", ": two"), ""),
+    ] {
+        let mut stream = server.connect().await;
+        send(&mut stream, &head).await;
+        // A client that is slower than the server. The test also passes if the response comes later.
+        let _ = timeout(Duration::from_millis(50), stream.peek(&mut [0])).await;
+        // This fails if the server has closed the connection.
+        let _ = stream.write_all(body.as_bytes()).await;
+        let response = read_response(&mut stream).await;
+        assert!(
+            response.starts_with(&format!("HTTP/1.1 {status}")),
+            "{head}{response}"
+        );
+        expect_usable_or_announced(&mut stream, &response).await;
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_closes_the_connection_if_the_body_does_not_come() {
+    let server = start_server(10).await;
+    let head = post("/nothing", 2);
+    let waits = head.replace("host:", "expect: 100-continue\r\nhost:");
+    for head in [waits, head] {
+        let mut stream = server.connect().await;
+        send(&mut stream, &head).await;
+        let response = read_response(&mut stream).await;
+        assert!(response.starts_with("HTTP/1.1 404"), "{response}");
+        assert!(response.contains("connection: close"), "{response}");
+    }
+}
+
 #[tokio::test]
 async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
     let server = start_server(10).await;
@@ -304,6 +366,7 @@ async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
     let timed_out = read_response(&mut slow_body).await;
     assert!(
         timed_out.starts_with("HTTP/1.1 408")
+            && timed_out.contains("connection: close")
             && timed_out.contains("urn:chatsystem:problem:body-timeout"),
         "{timed_out}"
     );

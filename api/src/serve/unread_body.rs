@@ -1,0 +1,106 @@
+//! Reads what a handler has left of the body of its request, for example after a 401.
+//!
+//! In HTTP/1.1 the next request begins after that body. hyper closes the connection if a body is dropped before its end, but by
+//! then the response has promised to keep it open, and the client's next request fails. And a client that is still sending
+//! when the connection is closed gets a reset instead of the response (RFC 9112, 9.6).
+
+use bytes::Bytes;
+use http::{HeaderMap, header};
+use http_body_util::BodyExt;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// How long a whole body may take to arrive.
+pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a response that is ready waits for the next part of the body.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
+const MAX_DISCARDED_BYTES: usize = 4 * 1024 * 1024;
+
+/// The body of a request. The handler gets one clone, and the connection keeps another.
+#[derive(Clone)]
+pub(super) struct SharedBody(Arc<Mutex<State>>);
+
+struct State {
+    body: Incoming,
+    progress: Progress,
+    deadline: Instant,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    /// The client waits for `100 Continue`, which hyper sends when the body is first read.
+    NotRequested,
+    Arriving,
+    Complete,
+    Broken,
+}
+
+impl SharedBody {
+    pub(super) fn new(body: Incoming, headers: &HeaderMap) -> Self {
+        let progress = match headers.get(header::EXPECT) {
+            _ if body.is_end_stream() => Progress::Complete,
+            Some(value) if value.as_bytes().eq_ignore_ascii_case(b"100-continue") => {
+                Progress::NotRequested
+            }
+            _ => Progress::Arriving,
+        };
+        Self(Arc::new(Mutex::new(State {
+            body,
+            progress,
+            deadline: Instant::now() + BODY_TIMEOUT,
+        })))
+    }
+
+    /// Returns whether the body was read to its end. It is not if the rest is too large or too slow, or was not requested.
+    pub(super) async fn discard_rest(mut self) -> bool {
+        let mut discarded = 0;
+        while self.progress() == Progress::Arriving && discarded <= MAX_DISCARDED_BYTES {
+            let deadline = self.state().deadline.min(Instant::now() + MAX_PAUSE);
+            match timeout_at(deadline, self.frame()).await {
+                Ok(Some(Ok(frame))) => discarded += frame.data_ref().map_or(0, Bytes::len),
+                _ => break,
+            }
+        }
+        self.progress() == Progress::Complete
+    }
+
+    fn progress(&self) -> Progress {
+        self.state().progress
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Body for SharedBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+        let mut state = self.state();
+        state.progress = Progress::Arriving;
+        let frame = ready!(Pin::new(&mut state.body).poll_frame(context));
+        state.progress = match &frame {
+            Some(Err(_)) => Progress::Broken,
+            Some(Ok(_)) if !state.body.is_end_stream() => Progress::Arriving,
+            Some(Ok(_)) | None => Progress::Complete,
+        };
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.state().body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.state().body.size_hint()
+    }
+}
