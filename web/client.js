@@ -235,7 +235,7 @@ export class ChatClient {
             // If this fails, the next connection begins here again.
             last = "";
             await load();
-          } else if (event.name) {
+          } else if (event.name !== "position") {
             apply(event.name, event.data);
           }
           last = event.id || last;

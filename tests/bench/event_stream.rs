@@ -149,9 +149,9 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let application = Application::nonexistent(listener.local_addr().unwrap(), 1);
         let chunks = [
-            "id: 7-ab\n\n",
+            "id: 7-ab\nevent: position\ndata: {}\n\n",
             "id: 8-cd\nevent: message.created\ndata: {\"number\":5,\"content\":\"12 words\"}\n\n",
-            "retry: 3000\n\n",
+            "retry: 3000\nid: 8-cd\nevent: position\ndata: {}\n\n",
             "",
         ];
         let response = format!("HTTP/1.1 200 OK\r\n\r\n{}", chunks.map(chunk).concat());

@@ -149,6 +149,8 @@ async fn streams_take_no_connection_from_others_and_end_with_a_time_to_return() 
         // So few clients can return at the same time.
         stream.read_until("retry: 1000\n").await;
         while stream.read().await {}
+        let (_, last) = stream.received.split_once("retry: 1000\n").unwrap();
+        assert!(last.contains("\nevent: position\ndata: {}\n\n"), "{last}");
     }
     let (status, took) = program.ended().await;
     assert!(status.success(), "{status} after {took:?}");
@@ -174,7 +176,7 @@ async fn a_user_without_events_learns_every_25_seconds_how_far_the_log_is() {
     client.post(&chats, json!({})).await.expect(201);
     let page = client.get(&events).await.expect(200);
     let last = page.body["next"].as_str().expect("an id is text");
-    let heartbeat = format!("id: {last}\n\n");
+    let heartbeat = format!("id: {last}\nevent: position\ndata: {{}}\n\n");
     let arrives = timeout(TIMEOUT, stream.read_until(&heartbeat)).await;
     arrives.expect("the stream sends its position");
     program.stop().await;

@@ -145,25 +145,24 @@ impl LocalCopy {
     /// Applies one block of the stream.
     fn apply(&mut self, block: &str) {
         let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name));
-        let Some(id) = field("id: ") else {
-            // Only the time after which to return.
-            return;
-        };
-        let (name, data) = (field("event: "), field("data: "));
-        if name == Some("reset") {
+        let [id, name, data] = ["id: ", "event: ", "data: "]
+            .map(|name| field(name).unwrap_or_else(|| panic!("no {name:?} in {block:?}")));
+        if name == "reset" {
             let missed = position(id).saturating_sub(position(&self.last));
             self.early_resets += u64::from(missed <= MAX_BEHIND);
             self.last = id.to_owned();
             self.needs_lists = true;
             return;
         }
-        let expected = position(&self.last) + u64::from(name.is_some());
+        let expected = position(&self.last) + u64::from(name != "position");
         if position(id) != expected {
             self.faults
-                .push(format!("{id} ({name:?}) follows {}", self.last));
+                .push(format!("{id} ({name}) follows {}", self.last));
         }
         self.last = id.to_owned();
-        let Some(data) = data else { return };
+        if name == "position" {
+            return;
+        }
         self.events += 1;
         let object: Value = serde_json::from_str(data).expect("the data of an event is JSON");
         let uid = object["id"]
@@ -287,9 +286,9 @@ mod tests {
     fn a_position_above_the_last_event_is_a_fault() {
         let mut copy = LocalCopy::new();
         copy.apply(&block(1, "message.created", &message("a", 0)));
-        copy.apply("id: 1-00000001\n\n");
+        copy.apply(&block(1, "position", &json!({})));
         assert!(copy.faults.is_empty(), "{:?}", copy.faults);
-        copy.apply("id: 2-00000001\n\n");
+        copy.apply(&block(2, "position", &json!({})));
         assert_eq!(copy.faults.len(), 1);
     }
 

@@ -22,7 +22,6 @@ use http::{HeaderMap, HeaderName, StatusCode, header};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::convert::Infallible;
-use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, Interval, interval_at, timeout};
@@ -333,7 +332,7 @@ impl IntoResponse for EventStream {
     fn into_response(self) -> Response {
         // The client knows a position before any event, so that it can read the lists now and loses no event if the
         // connection breaks at once.
-        let first = id_line(self.listener.last()) + "\n";
+        let first = self.without_object("position");
         let chunks = stream::unfold((Some(first), self), |(first, mut events)| async move {
             let chunk = match first {
                 Some(first) => first,
@@ -361,7 +360,8 @@ impl EventStream {
             biased;
             // Not all clients return at the same time.
             () = self.shutdown.cancelled() => {
-                return Some(format!("retry: {}000\n\n", self.api.streams.reconnect_pause_s()));
+                let pause_s = self.api.streams.reconnect_pause_s();
+                return Some(format!("retry: {pause_s}000\n{}", self.without_object("position")));
             }
             _ = self.heartbeats.tick() => None,
             next = self.listener.next() => Some(next),
@@ -369,14 +369,18 @@ impl EventStream {
         if !self.is_authenticated().await {
             return None;
         }
-        let last = id_line(self.listener.last());
         match next {
-            None => Some(last + "\n"),
+            None => Some(self.without_object("position")),
             Some(Next::Events(events)) => Some(events.iter().map(format_event).collect()),
             Some(Next::Signals(signals)) => Some(signals.iter().map(format_signal).collect()),
-            Some(Next::Reset) => Some(last + "event: reset\ndata: {}\n\n"),
+            Some(Next::Reset) => Some(self.without_object("reset")),
             Some(Next::Deleted) => None,
         }
+    }
+
+    /// An event that tells the client up to which id it knows everything.
+    fn without_object(&self, name: &str) -> String {
+        block(Some(self.listener.last()), name, "{}")
     }
 
     /// Whether the credentials of the request are still valid. They stay valid while that cannot be checked.
@@ -393,17 +397,17 @@ impl EventStream {
     }
 }
 
-fn id_line(id: EventId) -> String {
-    format!("id: {id}\n")
+/// Every block of a stream has a name and data: some libraries ignore the id of a block without data, others fail on it. JSON has
+/// no line feeds, so `data` is one line.
+fn block(id: Option<EventId>, name: &str, data: &str) -> String {
+    match id {
+        Some(id) => format!("id: {id}\nevent: {name}\ndata: {data}\n\n"),
+        None => format!("event: {name}\ndata: {data}\n\n"),
+    }
 }
 
-/// JSON has no line feeds, so `data` is one line.
 fn format_event(event: &live::Event) -> String {
-    let mut text = id_line(event.id);
-    let data = event.object.json(render).get();
-    // Writing to a String cannot fail.
-    let _ = write!(text, "event: {}\ndata: {data}\n\n", name(event));
-    text
+    block(Some(event.id), name(event), event.object.json(render).get())
 }
 
 /// Without an id, because a client cannot continue after it.
@@ -419,5 +423,5 @@ fn format_signal(signal: &Signal) -> String {
             serde_json::json!({ "chat_number": chat, "user": user }),
         ),
     };
-    format!("event: {name}\ndata: {data}\n\n")
+    block(None, name, &data.to_string())
 }

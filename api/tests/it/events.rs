@@ -154,7 +154,7 @@ async fn a_stream_sends_a_position_first_and_then_each_change() {
     let path = format!("{}/events", chat.split("/chats/").next().unwrap());
     let mut stream = EventStream::open(&system, &path, "", "").await;
     let [start, name, data] = stream.next().await.unwrap();
-    assert_eq!((name.as_str(), data.as_str()), ("", ""));
+    assert_eq!((name.as_str(), data.as_str()), ("position", "{}"));
     let message = system.create_message(&chat, "line\nbreak").await;
     let [first, name, data] = stream.next().await.unwrap();
     assert_eq!(name, "message.created");
