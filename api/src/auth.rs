@@ -168,7 +168,7 @@ pub(crate) async fn verify(
         return Ok((api.ops.authenticate(token, credential).await?, None));
     };
     let verified = api.settings.signing_keys.verify(sent, token, clock::now());
-    let (user, issuer) = verified.ok_or(Error::Unauthenticated)?;
+    let (user, issuer) = verified?;
     // Since the token was signed, the application may have been deleted, or the key revoked that issued it.
     let credential = issuer.map_or(Credential::Open, Credential::IssuedBy);
     let caller = api.ops.authenticate(token, credential).await?;

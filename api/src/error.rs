@@ -102,7 +102,8 @@ impl HttpProblem {
     pub(crate) fn unauthenticated() -> Self {
         Self::new(
             ProblemType::Unauthenticated,
-            "send 'Authorization: Bearer <key>' with a key that allows this",
+            "the key is missing, wrong, expired or revoked, or belongs to another application; \
+             send 'Authorization: Bearer <key>' with a valid one",
         )
     }
 
@@ -232,6 +233,10 @@ impl From<Error> for HttpProblem {
                 )
             }
             Error::Unauthenticated => Self::unauthenticated(),
+            error @ Error::InvalidUserToken(_) => Self::new(
+                ProblemType::Unauthenticated,
+                format!("{error}; get a new one from your backend, which calls POST ../tokens"),
+            ),
             Error::InFlight { retry_after_ms } => Self::new(
                 ProblemType::InFlight,
                 "a request with this Idempotency-Key is in progress, try again",

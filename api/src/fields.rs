@@ -9,6 +9,7 @@ use chat::model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name,
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 /// The field name used for errors that concern the whole body.
 pub(crate) const WHOLE_BODY: &str = "(body)";
@@ -269,9 +270,7 @@ impl Field for Access {
 
 impl Field for u64 {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let whole = parse_whole_number(value.get());
-        let in_range = whole.filter(|number| *number <= Number::MAX.get());
-        in_range.ok_or_else(|| out_of_range(value, 0))
+        whole_number(value, 0..=Number::MAX.get())
     }
 
     fn schema() -> Value {
@@ -281,10 +280,8 @@ impl Field for u64 {
 
 impl Field for Number {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let whole = parse_whole_number(value.get());
-        whole
-            .and_then(Self::new)
-            .ok_or_else(|| out_of_range(value, 1))
+        let number = whole_number(value, 1..=Self::MAX.get())?;
+        Ok(Self::new(number).expect("it is in the range"))
     }
 
     fn schema() -> Value {
@@ -302,13 +299,34 @@ impl Field for Millis {
     }
 }
 
-fn out_of_range(value: &RawValue, min: u64) -> InvalidValue {
-    let problem = match json_type(value) {
-        "a number" => "is out of range or not whole".to_owned(),
-        other => format!("is {other}"),
+pub(crate) fn whole_number(
+    value: &RawValue,
+    range: RangeInclusive<u64>,
+) -> Result<u64, InvalidValue> {
+    parse_in_range(value.get(), range).map_err(|invalid| match json_type(value) {
+        "a number" => invalid,
+        other => InvalidValue::new(format!("is {other}"), invalid.fix),
+    })
+}
+
+pub(crate) fn parse_in_range(text: &str, range: RangeInclusive<u64>) -> Result<u64, InvalidValue> {
+    let problem = match parse_whole_number(text) {
+        Some(number) if range.contains(&number) => return Ok(number),
+        Some(_) => "is out of range",
+        None if text
+            .strip_prefix('-')
+            .and_then(parse_whole_number)
+            .is_some() =>
+        {
+            "is negative"
+        }
+        None => "is not a whole number",
     };
-    let max = Number::MAX;
-    InvalidValue::new(problem, format!("send a whole number from {min} to {max}"))
+    let (min, max) = range.into_inner();
+    Err(InvalidValue::new(
+        problem,
+        format!("send a whole number from {min} to {max}"),
+    ))
 }
 
 /// Parses a whole number, also one with a fraction or an exponent: some clients write 7 as `7.0`, which is the same number

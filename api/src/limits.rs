@@ -23,6 +23,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
+/// The name of the rate limit that counts only POST requests.
+const CREATE: &str = "create";
 
 #[derive(Clone, Copy)]
 pub(crate) enum RateLimitKey<'a> {
@@ -32,6 +34,14 @@ pub(crate) enum RateLimitKey<'a> {
 }
 
 impl RateLimitKey<'_> {
+    fn sender(self) -> &'static str {
+        match self {
+            Self::Client(_) => "this client address",
+            Self::Application(_) => "this application",
+            Self::User(..) => "this user",
+        }
+    }
+
     fn text(self) -> String {
         match self {
             Self::Client(address) => format!("address:{}", bucket_address(address)),
@@ -52,18 +62,30 @@ pub(crate) async fn count(
 ) -> Result<(), HttpProblem> {
     let Rates { general, create } = api.settings.rates;
     let create = create.filter(|_| context.method == Method::POST);
-    let rates: Vec<(&'static str, Rate)> = [("general", general), ("create", create)]
+    let rates: Vec<(&'static str, Rate)> = [("general", general), (CREATE, create)]
         .into_iter()
         .filter_map(|(name, rate)| Some((name, rate?)))
         .collect();
     if rates.is_empty() {
         return Ok(());
     }
-    let key = key.text();
-    let verdicts = api.limiter.take_each(&key, &rates, clock::now()).await;
-    for ((name, _), verdict) in rates.into_iter().zip(verdicts) {
+    let verdicts = api
+        .limiter
+        .take_each(&key.text(), &rates, clock::now())
+        .await;
+    for ((name, rate), verdict) in rates.into_iter().zip(verdicts) {
         context.record(|record| keep_strictest(&mut record.verdicts, (name, verdict)));
-        refuse_unless_allowed(verdict)?;
+        refuse_unless_allowed(verdict, || {
+            let (sender, per_second) = (key.sender(), rate.burst() / u64::from(Rate::WINDOW_S));
+            let requests = if name == CREATE {
+                "POST requests"
+            } else {
+                "requests"
+            };
+            format!(
+                "{sender} has exceeded the rate limit '{name}' of {per_second} {requests} per second"
+            )
+        })?;
     }
     Ok(())
 }
@@ -80,13 +102,20 @@ fn keep_strictest(known: &mut Vec<NamedVerdict>, (name, verdict): NamedVerdict) 
     }
 }
 
-fn refuse_unless_allowed(verdict: Verdict) -> Result<(), HttpProblem> {
+/// `exceeded` says who has exceeded which limit.
+fn refuse_unless_allowed(
+    verdict: Verdict,
+    exceeded: impl FnOnce() -> String,
+) -> Result<(), HttpProblem> {
     if verdict.allowed {
         return Ok(());
     }
     let problem = HttpProblem::new(
         ProblemType::RateLimited,
-        "wait for the number of seconds in Retry-After",
+        format!(
+            "{}; wait for the number of seconds in Retry-After",
+            exceeded()
+        ),
     );
     Err(problem.retry_after_s(verdict.retry_after_ms.div_ceil(1_000).max(1)))
 }
@@ -162,7 +191,11 @@ impl AuthFailures {
             let state = self.lock();
             let is_known = state.known.contains(&credential);
             if let Some(bucket) = state.buckets.get(&client).filter(|_| !is_known) {
-                refuse_unless_allowed(take(*bucket, rate, clock::now()).0)?;
+                refuse_unless_allowed(take(*bucket, rate, clock::now()).0, || {
+                    format!(
+                        "this client address has exceeded the limit of {FAILURES_PER_SECOND} wrong credentials per second"
+                    )
+                })?;
             }
             is_known
         };

@@ -4,7 +4,7 @@
 //! one of the extractors for `Idempotency-Key`: the header is applied or refused, never ignored. DELETE ignores it.
 
 use crate::error::{FieldError, HttpProblem, refuse_invalid};
-use crate::fields::parse_whole_number;
+use crate::fields::parse_in_range;
 use axum::extract::FromRequestParts;
 use axum::response::Response;
 use chat::error::Result as ChatResult;
@@ -125,17 +125,7 @@ impl Query {
 
     /// A whole number in `range`. Returns `None` if the parameter is missing or invalid.
     pub(crate) fn number(&mut self, name: &str, range: RangeInclusive<u64>) -> Option<u64> {
-        self.take_parsed(name, |text| {
-            let (min, max) = (range.start(), range.end());
-            parse_whole_number(text)
-                .filter(|number| range.contains(number))
-                .ok_or_else(|| {
-                    InvalidValue::new(
-                        "is out of range",
-                        format!("send a whole number from {min} to {max}"),
-                    )
-                })
-        })
+        self.take_parsed(name, |text| parse_in_range(text, range))
     }
 
     /// The `limit` of a list.

@@ -36,6 +36,9 @@ pub enum Error {
     /// The credentials are missing or not valid.
     #[error("the credentials are missing or not valid")]
     Unauthenticated,
+    /// The token of a user is not valid. The user needs a new one.
+    #[error("the user token {0}")]
+    InvalidUserToken(#[from] InvalidUserToken),
     /// Another request with the same idempotency key is in progress.
     #[error("another request with this idempotency key is in progress")]
     InFlight { retry_after_ms: u64 },
@@ -85,6 +88,21 @@ pub enum Error {
     Internal(#[source] Source),
 }
 
+/// Why the token of a user is not valid. Clients see these texts. All but the first are about a token that this system has signed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidUserToken {
+    #[error("is incomplete, was changed, or was signed with another CHAT_SIGNING_KEY")]
+    WrongSignature,
+    #[error("belongs to another application than the one in the request")]
+    OtherApplication,
+    #[error("has expired")]
+    Expired,
+    #[error(
+        "was issued with a key that was revoked or has expired, or its application was deleted"
+    )]
+    IssuerEnded,
+}
+
 impl Error {
     /// The name of the variant, for traces.
     pub fn kind(&self) -> &'static str {
@@ -96,6 +114,7 @@ impl Error {
             Self::Invalid { .. } => "invalid",
             Self::Refused(_) => "refused",
             Self::Unauthenticated => "unauthenticated",
+            Self::InvalidUserToken(_) => "invalid_user_token",
             Self::InFlight { .. } => "in_flight",
             Self::IdempotencyMismatch => "idempotency_mismatch",
             Self::PreconditionFailed => "precondition_failed",

@@ -90,9 +90,9 @@ mod tests {
             signing_keys(dir.path())
                 .unwrap()
                 .verify(&token, "APP", Millis::new(0));
-        assert_eq!(user_after_restart, Some((user, None)));
+        assert_eq!(user_after_restart, Ok((user, None)));
         std::fs::write(dir.path().join(SIGNING_KEY), "incomplete").unwrap();
         let keys = signing_keys(dir.path()).unwrap();
-        assert_eq!(keys.verify(&token, "APP", Millis::new(0)), None);
+        assert!(keys.verify(&token, "APP", Millis::new(0)).is_err());
     }
 }

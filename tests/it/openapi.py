@@ -23,7 +23,7 @@ RULES = [
     ("it depends on earlier requests", "keys", "there are 2 active keys already"),
     ("it depends on earlier requests", "webhooks", "there are 10 webhooks already"),
     ("it depends on earlier requests", "webhook_id", "is disabled"),
-    ("the format allows other schemes and every host", "url", "is not an http or https URL|is not https|has no public host"),
+    ("the format allows other schemes and every host", "url", "does not begin with|user name|fragment|invalid host|is not https|has no public host"),
 ]
 
 

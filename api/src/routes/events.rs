@@ -392,7 +392,10 @@ impl EventStream {
         let verified = verify(&self.api, &self.credentials, &self.token).await;
         !matches!(
             verified,
-            Err(Error::Unauthenticated | Error::NotFound | Error::Gone)
+            Err(Error::Unauthenticated
+                | Error::InvalidUserToken(_)
+                | Error::NotFound
+                | Error::Gone)
         )
     }
 }

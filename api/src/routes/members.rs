@@ -3,7 +3,7 @@
 use crate::auth::{ChatNumber, TenantRequest, UserName};
 use crate::body::JsonBody;
 use crate::error::HttpProblem;
-use crate::fields::{Field, Fields, RequestBody, parse_whole_number};
+use crate::fields::{Field, Fields, RequestBody, whole_number};
 use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
 use crate::resources::{Member, UserToken};
 use crate::responses::{self, List, list_response};
@@ -41,13 +41,7 @@ impl Lifetime {
 
 impl Field for Lifetime {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let seconds = parse_whole_number(value.get());
-        let seconds = seconds.filter(|seconds| (1..=Self::MAX_S).contains(seconds));
-        let seconds = seconds.and_then(|seconds| i64::try_from(seconds).ok());
-        seconds.map(Self).ok_or_else(|| {
-            let fix = "send a number of seconds from 1 to 86400";
-            InvalidValue::new("is out of range", fix)
-        })
+        whole_number(value, 1..=Self::MAX_S).map(|seconds| Self(seconds.cast_signed()))
     }
 
     fn schema() -> Value {

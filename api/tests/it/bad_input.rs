@@ -221,6 +221,32 @@ async fn text_that_is_not_utf_8_is_refused_in_path_and_query() {
 }
 
 #[tokio::test]
+async fn the_error_of_a_number_says_what_is_wrong_with_it() {
+    let system = start_system().await;
+    let application = system.create_application().await;
+    for (sent, problem) in [
+        ("999999", "out of range"),
+        ("-1", "negative"),
+        ("1.5", "not a whole number"),
+    ] {
+        let listed = system
+            .get(&format!("{application}/chats?limit={sent}"))
+            .await;
+        listed.expect_detail(problem);
+        let issue = system.call(Method::POST, &format!("{application}/tokens"));
+        let body = format!(r#"{{"user":"ada","expires_in":{sent}}}"#);
+        issue
+            .raw("application/json", body)
+            .send()
+            .await
+            .expect_detail(problem);
+    }
+    let body = json!({ "user": "ada", "expires_in": "60" });
+    let issued = system.post(&format!("{application}/tokens"), body).await;
+    issued.expect_detail("expires_in is a string");
+}
+
+#[tokio::test]
 async fn unknown_and_repeated_parameters_are_refused() {
     let system = start_system().await;
     let chat = system.create_chat().await;

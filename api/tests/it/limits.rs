@@ -77,6 +77,69 @@ async fn headers_show_the_remaining_quota_and_requests_above_the_limit_are_refus
 }
 
 #[tokio::test]
+async fn a_refusal_says_who_has_exceeded_which_limit() {
+    for (rates, sender, expected) in [
+        (
+            "general=1/s",
+            "address",
+            "this client address has exceeded the rate limit 'general' of 1 requests",
+        ),
+        (
+            "create=1/s",
+            "application",
+            "this application has exceeded the rate limit 'create' of 1 POST requests",
+        ),
+        (
+            "general=1/s",
+            "user",
+            "this user has exceeded the rate limit 'general'",
+        ),
+        (
+            "off",
+            "guesser",
+            "this client address has exceeded the limit of 20 wrong credentials",
+        ),
+    ] {
+        let system = System::with(ApiSettings {
+            rates: Rates::parse(rates).unwrap(),
+            trusted_proxies: 1,
+            ..with_keys()
+        })
+        .await;
+        let application = system.create_application_with_key().await.location();
+        let issue = system.call(Method::POST, &format!("{application}/tokens"));
+        let issued = issue
+            .key(ADMIN_KEY)
+            .json(json!({ "user": "ada" }))
+            .send()
+            .await
+            .expect(200);
+        // Requests come from many addresses, unless the limit of one is tested.
+        let (key, addresses) = match sender {
+            "address" => (ADMIN_KEY, 1),
+            "application" => (ADMIN_KEY, 250),
+            "user" => (issued.body["token"].as_str().unwrap(), 250),
+            _ => ("a guess", 1),
+        };
+        let path = match sender {
+            "address" => "/nowhere".to_owned(),
+            _ => format!("{application}/chats"),
+        };
+        let mut refused = None;
+        for number in 0..2_000 {
+            let call = system.call(Method::POST, &path).key(key);
+            let address = format!("192.0.2.{}", number % addresses);
+            let response = call.header("x-forwarded-for", &address).send().await;
+            if response.status == 429 {
+                refused = Some(response);
+                break;
+            }
+        }
+        refused.expect(sender).expect_detail(expected);
+    }
+}
+
+#[tokio::test]
 async fn an_address_that_guesses_keys_is_limited_and_other_addresses_are_not() {
     let system = System::with(ApiSettings {
         trusted_proxies: 1,

@@ -256,6 +256,13 @@ impl Response {
         response
     }
 
+    #[track_caller]
+    pub(crate) fn expect_detail(self, part: &str) -> Self {
+        let detail = self.body["detail"].as_str().unwrap_or_default();
+        assert!(detail.contains(part), "{part:?} is not in {self:?}");
+        self
+    }
+
     /// Expects problem details with exactly these invalid fields.
     #[track_caller]
     pub(crate) fn expect_invalid(self, fields: &[&str]) -> Self {

@@ -4,6 +4,7 @@ use crate::contract::DOCUMENT;
 use crate::events::EventStream;
 use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys, without_keys};
 use api::ApiSettings;
+use chat::model::Millis;
 use chat::ops::limits::Rates;
 use http::Method;
 use serde_json::{Value, json};
@@ -258,7 +259,25 @@ async fn a_token_is_valid_for_one_application_also_without_keys() {
     );
     let ada = User::new(&system, &application, "ada").await;
     let foreign = ada.get(&format!("{other}/events")).await;
-    foreign.expect_problem(401, "unauthenticated");
+    let foreign = foreign.expect_problem(401, "unauthenticated");
+    foreign.expect_detail("belongs to another application");
+    let (events, token) = (
+        format!("{application}/events"),
+        application.rsplit('/').next().unwrap(),
+    );
+    let user = chat::model::User::parse("ada").unwrap();
+    let expired = without_keys()
+        .signing_keys
+        .issue(token, &user, None, Millis::new(0));
+    for (token, problem) in [
+        (&*expired.unwrap(), "has expired"),
+        (&ada.token[..50], "is incomplete"),
+    ] {
+        let refused = system.call(Method::GET, &events).key(token).send().await;
+        refused
+            .expect_problem(401, "unauthenticated")
+            .expect_detail(problem);
+    }
     ada.get(&application).await.expect_problem(404, "not-found");
     let tokens = format!("{application}/tokens");
     for (body, field) in [
@@ -301,7 +320,9 @@ async fn tokens_are_issued_with_write_access_and_end_with_the_key_that_issued_th
     let revoke = system.call(Method::DELETE, &format!("{application}/keys/{id}"));
     revoke.key(ADMIN_KEY).send().await.expect(204);
     let refused = chats(&token).await;
-    refused.expect_problem(401, "unauthenticated");
+    refused
+        .expect_problem(401, "unauthenticated")
+        .expect_detail("issued with a key that was revoked");
     chats(by_admin).await.expect(200);
 }
 

@@ -56,22 +56,35 @@ pub struct WebhookUrl(String);
 impl WebhookUrl {
     pub const MAX_LENGTH: usize = 2_000;
 
-    pub fn parse(text: String) -> Result<Self, InvalidValue> {
-        let fix = "send for example https://example.com/webhooks";
+    /// Letters outside of ASCII are encoded, as browsers do.
+    pub fn parse(mut text: String) -> Result<Self, InvalidValue> {
+        let refuse = |problem: &str, fix: &str| Err(InvalidValue::new(problem, fix));
+        let example = "send for example https://example.com/webhooks";
+        let Some(authority) = authority_of(&text) else {
+            return refuse("does not begin with https:// or http://", example);
+        };
+        if text.contains(|c: char| c.is_whitespace() || c.is_control() || c == '\\') {
+            let problem = "contains white space, a control character or a backslash";
+            return refuse(problem, "remove it, or percent-encode it");
+        }
+        if authority.contains('@') {
+            let fix = "remove it, and check the signature of each request instead";
+            return refuse("contains a user name or password", fix);
+        }
+        if text.contains('#') {
+            return refuse("has a fragment", "remove the # and what follows it");
+        }
+        if !text.is_ascii() && !authority.is_empty() {
+            text = Url::parse(&text).map_or(text, String::from);
+        }
+        if !authority_of(&text).is_some_and(is_host_with_port) {
+            return refuse("has an invalid host or port", example);
+        }
         if text.len() > Self::MAX_LENGTH {
-            let problem = format!("is longer than {} characters", Self::MAX_LENGTH);
-            return Err(InvalidValue::new(problem, "send a shorter URL"));
+            let problem = format!("is longer than {} bytes when encoded", Self::MAX_LENGTH);
+            return refuse(&problem, "send a shorter URL");
         }
-        let rest = text.strip_prefix("https://");
-        let rest = rest.or_else(|| text.strip_prefix("http://"));
-        let authority = rest.and_then(|rest| rest.split(['/', '?']).next());
-        let is_valid = authority.is_some_and(is_host_with_port)
-            && text.bytes().all(|byte| byte.is_ascii_graphic())
-            && !text.contains('#');
-        match is_valid {
-            true => Ok(Self(text)),
-            false => Err(InvalidValue::new("is not an http or https URL", fix)),
-        }
+        Ok(Self(text))
     }
 
     pub fn from_stored(text: String) -> Self {
@@ -97,6 +110,12 @@ impl WebhookUrl {
         let fix = format!("{fix}, or add the network of the host to CHAT_WEBHOOK_NETWORKS");
         Err(InvalidValue::new(problem, fix))
     }
+}
+
+/// `None` unless the scheme is `https` or `http`.
+fn authority_of(url: &str) -> Option<&str> {
+    let rest = url.strip_prefix("https://").or(url.strip_prefix("http://"));
+    rest?.split(['/', '?', '#']).next()
 }
 
 fn is_host_with_port(authority: &str) -> bool {
@@ -150,25 +169,35 @@ mod tests {
         ] {
             assert!(WebhookUrl::parse(valid.to_owned()).is_ok(), "{valid}");
         }
-        for invalid in [
-            "",
-            "example.com",
-            "ftp://example.com",
-            "HTTPS//example.com",
-            "https://",
-            "https:///path",
-            "https://:443/",
-            "https://example.com:65536/",
-            "https://example.com:http/",
-            "https://user:password@example.com/",
-            "https://user@example.com/",
-            "https://example.com/#part",
-            "https://example.com/a b",
-            "https://example.com\\@internal/",
-            "https://bücher.example/",
-            &format!("https://example.com/{}", "a".repeat(2_000)),
+        let encoded = WebhookUrl::parse("https://bücher.example/büro".to_owned()).unwrap();
+        assert_eq!(encoded.as_str(), "https://xn--bcher-kva.example/b%C3%BCro");
+    }
+
+    #[test]
+    fn the_error_names_the_part_of_a_url_that_is_wrong() {
+        for (invalid, problem) in [
+            ("", "does not begin with"),
+            ("example.com", "does not begin with"),
+            ("ftp://example.com", "does not begin with"),
+            ("HTTPS//example.com", "does not begin with"),
+            ("https://", "host or port"),
+            ("https:///path", "host or port"),
+            ("https:///büro", "host or port"),
+            ("https://:443/", "host or port"),
+            ("https://example.com:65536/", "host or port"),
+            ("https://bücher.example:http/", "host or port"),
+            ("https://ada:pw@host/büro", "password"),
+            ("https://user@example.com/", "user name"),
+            ("https://example.com/#part", "fragment"),
+            ("https://example.com/a b", "white space"),
+            ("https://example.com\\@internal/", "backslash"),
+            (
+                &format!("https://example.com/{}", "ü".repeat(400)),
+                "longer",
+            ),
         ] {
-            assert!(WebhookUrl::parse(invalid.to_owned()).is_err(), "{invalid}");
+            let refused = WebhookUrl::parse(invalid.to_owned()).unwrap_err();
+            assert!(refused.problem.contains(problem), "{invalid}: {refused:?}");
         }
     }
 

@@ -4,7 +4,7 @@ use super::Ops;
 use super::keys::{matching_key, new_key};
 use super::retry::retry_conflicts;
 use crate::clock;
-use crate::error::{Error, Result};
+use crate::error::{Error, InvalidUserToken, Result};
 use crate::model::{
     Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, Name, Page, Quota, TenantId,
     Token, Usage,
@@ -145,7 +145,7 @@ impl Ops {
                 let now = clock::now();
                 let is_issuer = |key: &KeyRecord| key.id == issuer && key.is_live(now);
                 if !keys.iter().any(is_issuer) {
-                    return Err(Error::Unauthenticated);
+                    return Err(InvalidUserToken::IssuerEnded.into());
                 }
                 (None, Access::Write)
             }

@@ -2,7 +2,7 @@
 //!
 //! Only this system issues and accepts them. So all have the same header, and the algorithm is never read from a token.
 
-use crate::error::{Error, Result};
+use crate::error::{Error, InvalidUserToken, Result};
 use crate::model::{KeyId, Millis, User};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -65,13 +65,25 @@ impl SigningKeys {
     }
 
     /// The user for whom the token was issued, and the application's key that issued it, which may have been revoked since.
-    /// `None` if the token is expired, was issued for another application, or was not signed with one of these keys.
     pub fn verify(
         &self,
         token: &str,
         application: &str,
         now: Millis,
-    ) -> Option<(User, Option<KeyId>)> {
+    ) -> Result<(User, Option<KeyId>), InvalidUserToken> {
+        let claims = self.signed_claims(token);
+        let Claims { aud, sub, exp, key } = claims.ok_or(InvalidUserToken::WrongSignature)?;
+        if aud != application {
+            return Err(InvalidUserToken::OtherApplication);
+        }
+        if now.get() >= exp.saturating_mul(1_000) {
+            return Err(InvalidUserToken::Expired);
+        }
+        Ok((sub, key))
+    }
+
+    /// `None` unless the token was signed with one of these keys.
+    fn signed_claims(&self, token: &str) -> Option<Claims> {
         let (signed, sent) = token.rsplit_once('.')?;
         let sent = URL_SAFE_NO_PAD.decode(sent).ok()?;
         let mut keys = self.0.iter();
@@ -80,8 +92,7 @@ impl SigningKeys {
             return None;
         }
         let claims = URL_SAFE_NO_PAD.decode(signed.strip_prefix(HEADER)?).ok()?;
-        let Claims { aud, sub, exp, key } = serde_json::from_slice(&claims).ok()?;
-        (aud == application && now.get() < exp.saturating_mul(1_000)).then_some((sub, key))
+        serde_json::from_slice(&claims).ok()
     }
 }
 
@@ -100,6 +111,7 @@ fn signature(key: &SecretString, signed: &str) -> Hmac<Sha256> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use InvalidUserToken::{Expired, OtherApplication, WrongSignature};
 
     const NOW: Millis = Millis::new(1_700_000_000_500);
 
@@ -127,12 +139,12 @@ mod tests {
     fn a_token_is_valid_for_one_application_until_it_expires() {
         let keys = keys(&["key"]);
         let issuer = Some(KeyId::from_random(7));
-        let verified = Some((ada(), issuer));
+        let verified = Ok((ada(), issuer));
         let token = keys.issue("APP", &ada(), issuer, NOW.plus(2_000)).unwrap();
         assert_eq!(keys.verify(&token, "APP", NOW), verified);
-        assert_eq!(keys.verify(&token, "OTHER", NOW), None);
+        assert_eq!(keys.verify(&token, "OTHER", NOW), Err(OtherApplication));
         assert_eq!(keys.verify(&token, "APP", NOW.plus(1_499)), verified);
-        assert_eq!(keys.verify(&token, "APP", NOW.plus(1_500)), None);
+        assert_eq!(keys.verify(&token, "APP", NOW.plus(1_500)), Err(Expired));
     }
 
     #[test]
@@ -143,7 +155,7 @@ mod tests {
         };
         let is_valid = |accepted: &[&str], token: &str| {
             let verified = keys(accepted).verify(token, "APP", NOW);
-            verified.is_some()
+            verified.is_ok()
         };
         assert!(is_valid(&["old", "new"], &token(&["new", "old"])));
         assert!(is_valid(&["new", "old"], &token(&["old"])));
@@ -160,13 +172,17 @@ mod tests {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'Z' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
-            assert_eq!(keys.verify(&changed, "APP", NOW), None, "{changed}");
+            assert_eq!(
+                keys.verify(&changed, "APP", NOW),
+                Err(WrongSignature),
+                "{changed}"
+            );
         }
         // Signed, but with the algorithm "none" in its header.
         let signed = token.replacen("eyJhbGciOiJIUzI1NiI", "eyJhbGciOiJub25lIiAg", 1);
         let signed = signed.rsplit_once('.').unwrap().0;
         let tag = signature(&keys.0[0], signed).finalize().into_bytes();
         let forged = format!("{signed}.{}", URL_SAFE_NO_PAD.encode(tag));
-        assert_eq!(keys.verify(&forged, "APP", NOW), None);
+        assert_eq!(keys.verify(&forged, "APP", NOW), Err(WrongSignature));
     }
 }
