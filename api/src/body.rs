@@ -1,7 +1,9 @@
-//! Receives request bodies, limited in size and time, and parses them. `fields` reads their fields.
+//! Receives request bodies, limited in size and time, and parses them as JSON or as a form. `fields` reads their fields.
 
 use crate::error::HttpProblem;
 use crate::fields::{self, Fields, RequestBody, WHOLE_BODY, json_type};
+use crate::form::{self, Pair};
+use crate::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
 use crate::middleware::RequestContext;
 use crate::problem_type::ProblemType;
 use crate::router::ApiState;
@@ -9,10 +11,11 @@ use crate::serve::BODY_TIMEOUT;
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, header};
+use http::request::Parts;
+use http::{HeaderMap, header};
 use http_body_util::BodyExt;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,36 +27,36 @@ use utoipa::{PartialSchema, ToSchema};
 pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
 
 /// The parsed body of a request.
-pub(crate) struct JsonBody<T>(pub(crate) T);
+pub(crate) struct ParsedBody<T>(pub(crate) T);
 
-impl<T: RequestBody> FromRequest<Arc<ApiState>> for JsonBody<T> {
+impl<T: RequestBody> FromRequest<Arc<ApiState>> for ParsedBody<T> {
     type Rejection = HttpProblem;
 
     async fn from_request(request: Request, api: &Arc<ApiState>) -> Result<Self, HttpProblem> {
-        parse(&receive(request, api).await?).map(Self)
+        let (parts, body) = request.into_parts();
+        let body = receive(&parts, body, api).await?;
+        parse(&parts.headers, body).await.map(Self)
     }
 }
 
-impl<T: RequestBody> PartialSchema for JsonBody<T> {
+impl<T: RequestBody> PartialSchema for ParsedBody<T> {
     fn schema() -> RefOr<Schema> {
         serde_json::from_value(fields::schema::<T>()).expect("`fields` generates a valid schema")
     }
 }
 
-impl<T: RequestBody> ToSchema for JsonBody<T> {
+impl<T: RequestBody> ToSchema for ParsedBody<T> {
     fn name() -> Cow<'static, str> {
         T::NAME.into()
     }
 }
 
-/// Returns the bytes of a body that is empty or was sent with a JSON media type. Releases the permit while the body
-/// arrives, so that slow clients do not use up the concurrent requests.
-async fn receive(request: Request, api: &ApiState) -> Result<Vec<u8>, HttpProblem> {
-    let (parts, body) = request.into_parts();
+/// Releases the permit while the body arrives, so that slow clients do not use up the concurrent requests.
+async fn receive(parts: &Parts, body: Body, api: &ApiState) -> Result<Vec<u8>, HttpProblem> {
     if body.is_end_stream() {
         return Ok(Vec::new());
     }
-    let context = RequestContext::of(&parts);
+    let context = RequestContext::of(parts);
     context.record(|record| record.permit = None);
     let received = tokio::time::timeout(BODY_TIMEOUT, read_body(body, &api.body_memory)).await;
     let permit = api.acquire_permit()?;
@@ -62,54 +65,7 @@ async fn receive(request: Request, api: &ApiState) -> Result<Vec<u8>, HttpProble
         let detail = "the body did not arrive within 10 seconds, nothing was done";
         return Err(HttpProblem::new(ProblemType::BodyTimeout, detail));
     };
-    if !matches!(&received, Ok(body) if body.is_empty()) {
-        require_json(&parts.headers)?;
-    }
     received
-}
-
-/// Accepts only JSON in UTF-8. This also prevents foreign web pages from writing to a server on loopback: a
-/// browser sends some other media types to any site without a CORS preflight.
-fn require_json(headers: &HeaderMap) -> Result<(), HttpProblem> {
-    let refuse = |detail: &str| Err(HttpProblem::new(ProblemType::UnsupportedMediaType, detail));
-    let Some(sent) = headers.get(header::CONTENT_TYPE) else {
-        return refuse(
-            "the request has no Content-Type; send JSON with 'Content-Type: application/json'",
-        );
-    };
-    let sent = lowercase(sent);
-    let mut parts = sent.split(';').map(str::trim);
-    let media = parts.next().unwrap_or_default();
-    let subtype = media
-        .strip_prefix("application/")
-        .or(media.strip_prefix("text/"));
-    if !subtype.is_some_and(|subtype| subtype == "json" || subtype.ends_with("+json")) {
-        return refuse("send JSON with 'Content-Type: application/json'");
-    }
-    let is_utf8 = parts.all(|parameter| match parameter.split_once('=') {
-        Some((name, value)) if name.trim() == "charset" => {
-            is_name_of_utf8(value.trim().trim_matches(['"', '\'']))
-        }
-        _ => true,
-    });
-    if !is_utf8 {
-        return refuse("send JSON in UTF-8");
-    }
-    // Some clients name the character set here.
-    match headers.get(header::CONTENT_ENCODING).map(lowercase) {
-        Some(coding) if !is_name_of_utf8(&coding) && !matches!(&*coding, "" | "identity") => {
-            refuse("send JSON without a Content-Encoding")
-        }
-        _ => Ok(()),
-    }
-}
-
-fn lowercase(value: &HeaderValue) -> String {
-    value.to_str().unwrap_or("?").to_ascii_lowercase()
-}
-
-fn is_name_of_utf8(name: &str) -> bool {
-    matches!(name, "utf-8" | "utf8")
 }
 
 /// Copies the chunks instead of keeping them: a client can send one for every byte, and each takes many times that memory.
@@ -151,15 +107,66 @@ async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpProblem> {
     Ok(None)
 }
 
-fn parse<T: RequestBody>(body: &[u8]) -> Result<T, HttpProblem> {
-    let json = match std::str::from_utf8(body) {
-        // Windows programs start files with a byte order mark.
-        Ok(text) => text.strip_prefix('\u{feff}').unwrap_or(text),
-        Err(error) => {
-            let at = error.valid_up_to();
-            return Err(malformed(format!("the body is not UTF-8 at byte {at}")));
+async fn parse<T: RequestBody>(headers: &HeaderMap, body: Vec<u8>) -> Result<T, HttpProblem> {
+    if body.is_empty() {
+        return parse_json(&body);
+    }
+    if has_content_encoding(headers) {
+        return Err(unsupported("send the body without a Content-Encoding"));
+    }
+    match MediaType::of(headers) {
+        MediaType::UrlEncoded if T::CAN_BE_FORM && !looks_like_json(&body) => {
+            let pairs: Result<_, _> = form::url_encoded(text_of(&body)?).collect();
+            parse_form(pairs.map_err(|error| HttpProblem::invalid(vec![error]))?)
         }
+        MediaType::Multipart if T::CAN_BE_FORM => parse_form(form::multipart(headers, body).await?),
+        _ => require_json(headers).and_then(|()| parse_json(&body)),
+    }
+}
+
+/// `curl --data` calls every body a form, unless it is told the media type.
+fn looks_like_json(body: &[u8]) -> bool {
+    text_of(body).is_ok_and(|text| text.trim_ascii_start().starts_with(['{', '[']))
+}
+
+fn require_json(headers: &HeaderMap) -> Result<(), HttpProblem> {
+    let detail = match MediaType::of(headers) {
+        MediaType::Json if has_other_charset_than_utf8(headers) => "send JSON in UTF-8",
+        MediaType::Json => return Ok(()),
+        _ if headers.contains_key(header::CONTENT_TYPE) => {
+            "send JSON with 'Content-Type: application/json'"
+        }
+        _ => "the request has no Content-Type; send JSON with 'Content-Type: application/json'",
     };
+    Err(unsupported(detail))
+}
+
+fn text_of(body: &[u8]) -> Result<&str, HttpProblem> {
+    match std::str::from_utf8(body) {
+        // Windows programs start files with a byte order mark.
+        Ok(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
+        Err(error) => Err(malformed(format!(
+            "the body is not UTF-8 at byte {}",
+            error.valid_up_to()
+        ))),
+    }
+}
+
+/// A wrapped field has a name like `chat[name]`.
+fn parse_form<T: RequestBody>(pairs: Vec<Pair>) -> Result<T, HttpProblem> {
+    let unwrapped = |name: &str| {
+        let wrapped = name.strip_suffix(']').and_then(|name| name.split_once('['));
+        let wrapped = wrapped.filter(|(wrapper, _)| T::WRAPPERS.contains(wrapper));
+        wrapped.map_or(name, |(_, name)| name).to_owned()
+    };
+    let as_json = |(_, text): &Pair| to_raw_value(text).expect("a text is JSON");
+    let texts: Vec<Box<RawValue>> = pairs.iter().map(as_json).collect();
+    let names = pairs.iter().map(|(name, _)| unwrapped(name));
+    Fields::of_form(by_name(names.zip(texts.iter().map(Box::as_ref)))?).read()
+}
+
+fn parse_json<T: RequestBody>(body: &[u8]) -> Result<T, HttpProblem> {
+    let json = text_of(body)?;
     let json = match json.trim_ascii() {
         "" if T::CAN_BE_EMPTY => "{}",
         "" => return Err(malformed("the body is empty; send a JSON object")),
@@ -173,9 +180,7 @@ fn parse<T: RequestBody>(body: &[u8]) -> Result<T, HttpProblem> {
     {
         values = parse_object(inner.get())?;
     }
-    let mut fields = Fields::new(values);
-    let body = T::read(&mut fields);
-    fields.finish().map(|()| body)
+    Fields::new(values).read()
 }
 
 fn parse_object(json: &str) -> Result<BTreeMap<String, &RawValue>, HttpProblem> {
@@ -188,6 +193,12 @@ fn parse_object(json: &str) -> Result<BTreeMap<String, &RawValue>, HttpProblem> 
             ),
             other => malformed(other.err().unwrap_or(error).to_string()),
         })?;
+    by_name(pairs)
+}
+
+fn by_name<V>(
+    pairs: impl IntoIterator<Item = (String, V)>,
+) -> Result<BTreeMap<String, V>, HttpProblem> {
     let mut values = BTreeMap::new();
     for (name, value) in pairs {
         if values.contains_key(&name) {
@@ -230,6 +241,10 @@ fn malformed(detail: impl Into<String>) -> HttpProblem {
     HttpProblem::new(ProblemType::MalformedBody, detail)
 }
 
+fn unsupported(detail: &str) -> HttpProblem {
+    HttpProblem::new(ProblemType::UnsupportedMediaType, detail)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -268,19 +283,19 @@ mod tests {
     #[test]
     fn a_wrapped_body_has_the_same_fields_as_a_flat_one() {
         for text in [r#"{"name":"a"}"#, r#"{"chat":{"name":"a"}}"#] {
-            let chat: NewChat = parse(text.as_bytes()).unwrap();
+            let chat: NewChat = parse_json(text.as_bytes()).unwrap();
             assert_eq!(chat.name, Name::parse("a").ok());
         }
     }
 
     #[test]
     fn a_byte_order_mark_and_white_space_are_ignored() {
-        let chat: NewChat = parse("\u{feff}\r\n{\"name\":\"a\"}\n".as_bytes()).unwrap();
+        let chat: NewChat = parse_json("\u{feff}\r\n{\"name\":\"a\"}\n".as_bytes()).unwrap();
         assert_eq!(chat.name, Name::parse("a").ok());
         for nothing in ["\u{feff}", " \r\n"] {
-            let chat: NewChat = parse(nothing.as_bytes()).unwrap();
+            let chat: NewChat = parse_json(nothing.as_bytes()).unwrap();
             assert_eq!(chat.name, None);
-            assert!(parse::<NewMessage>(nothing.as_bytes()).is_err());
+            assert!(parse_json::<NewMessage>(nothing.as_bytes()).is_err());
         }
     }
 
@@ -291,14 +306,14 @@ mod tests {
             r#"{"content":null,"metadata":{"image":7}}"#,
             r#"{"content":" ","metadata":{"image":7}}"#,
         ] {
-            assert!(parse::<NewMessage>(good.as_bytes()).is_ok(), "{good}");
+            assert!(parse_json::<NewMessage>(good.as_bytes()).is_ok(), "{good}");
         }
         for bad in [
             "{}",
             r#"{"content":" \u200b","metadata":{}}"#,
             r#"{"author":"a"}"#,
         ] {
-            assert!(parse::<NewMessage>(bad.as_bytes()).is_err(), "{bad}");
+            assert!(parse_json::<NewMessage>(bad.as_bytes()).is_err(), "{bad}");
         }
     }
 
@@ -309,7 +324,7 @@ mod tests {
             (b"\xff", "byte 0"),
             (b"", "empty"),
         ] {
-            let problem = parse::<NewMessage>(bytes).unwrap_err();
+            let problem = parse_json::<NewMessage>(bytes).unwrap_err();
             assert_eq!(problem.problem_type, ProblemType::MalformedBody);
             assert!(format!("{problem:?}").contains(position), "{problem:?}");
         }
@@ -318,7 +333,7 @@ mod tests {
     #[test]
     fn all_invalid_fields_are_reported_together() {
         let json = br#"{"author":"","metadata":7,"colour":"red"}"#;
-        let shown = format!("{:?}", parse::<NewMessage>(json).unwrap_err());
+        let shown = format!("{:?}", parse_json::<NewMessage>(json).unwrap_err());
         for field in ["author", "metadata", "content", "colour"] {
             assert!(shown.contains(&format!("field: \"{field}\"")), "{shown}");
         }
@@ -330,16 +345,19 @@ mod tests {
             name: Some(None),
             metadata: None,
         };
-        assert_eq!(parse::<ChatEdit>(br#"{"name":null}"#).unwrap(), expected);
-        assert!(parse::<ChatEdit>(b"{}").is_err());
+        assert_eq!(
+            parse_json::<ChatEdit>(br#"{"name":null}"#).unwrap(),
+            expected
+        );
+        assert!(parse_json::<ChatEdit>(b"{}").is_err());
     }
 
     #[test]
     fn an_alias_replaces_its_field_and_is_invalid_together_with_it() {
-        let message: NewMessage = parse(br#"{"body":"a"}"#).unwrap();
+        let message: NewMessage = parse_json(br#"{"body":"a"}"#).unwrap();
         assert_eq!(message.content, Content::parse("a").unwrap());
-        assert!(parse::<NewMessage>(br#"{"body":"a","content":"b"}"#).is_err());
-        assert!(parse::<NewMessage>(br#"{"content":"a","content":"b"}"#).is_err());
+        assert!(parse_json::<NewMessage>(br#"{"body":"a","content":"b"}"#).is_err());
+        assert!(parse_json::<NewMessage>(br#"{"content":"a","content":"b"}"#).is_err());
     }
 
     #[test]
@@ -370,9 +388,8 @@ mod tests {
         assert!(require_json(&HeaderMap::new()).is_err());
         for (coding, is_accepted) in [("Identity", true), ("UTF-8", true), ("gzip", false)] {
             let mut headers = HeaderMap::new();
-            headers.insert(header::CONTENT_TYPE, "application/json".parse().unwrap());
             headers.insert(header::CONTENT_ENCODING, coding.parse().unwrap());
-            assert_eq!(require_json(&headers).is_ok(), is_accepted, "{coding}");
+            assert_eq!(has_content_encoding(&headers), !is_accepted, "{coding}");
         }
     }
 }

@@ -23,6 +23,8 @@ pub(crate) trait RequestBody: Sized {
     const WRAPPERS: &'static [&'static str] = &[];
     /// Whether an empty body counts as an object without fields.
     const CAN_BE_EMPTY: bool = false;
+    /// Whether the body may be a form instead of JSON.
+    const CAN_BE_FORM: bool = false;
 
     /// If a field is invalid, the request is refused and the returned value is not used.
     fn read(fields: &mut Fields<'_>) -> Self;
@@ -35,6 +37,8 @@ pub(crate) struct Fields<'a> {
     errors: Vec<FieldError>,
     /// Whether the object has no fields.
     is_empty: bool,
+    /// Whether they are those of a form, in which every value is a string.
+    is_form: bool,
     /// The names of changes that were not sent.
     unchanged: Vec<&'static str>,
     /// The description of the next field, if that of its type does not suffice.
@@ -61,12 +65,24 @@ impl<'a> Fields<'a> {
     pub(crate) fn new(values: BTreeMap<String, &'a RawValue>) -> Self {
         Self {
             is_empty: values.is_empty(),
+            is_form: false,
             values,
             errors: Vec::new(),
             unchanged: Vec::new(),
             about: None,
             schema: None,
         }
+    }
+
+    pub(crate) fn of_form(texts: BTreeMap<String, &'a RawValue>) -> Self {
+        Self {
+            is_form: true,
+            ..Self::new(texts)
+        }
+    }
+
+    pub(crate) fn is_form(&self) -> bool {
+        self.is_form
     }
 
     /// Accepts `alias` as another name for the field `name`. Sending both is an error.
@@ -126,12 +142,13 @@ impl<'a> Fields<'a> {
     }
 
     /// Fails if any field was invalid, if unknown fields are left, or if an edit has no field.
-    pub(crate) fn finish(mut self) -> Result<(), HttpProblem> {
+    pub(crate) fn read<T: RequestBody>(mut self) -> Result<T, HttpProblem> {
+        let body = T::read(&mut self);
         if self.is_empty && !self.unchanged.is_empty() {
             let fix = format!("send {}", self.unchanged.join(" or "));
             self.add_error(WHOLE_BODY, InvalidValue::new("changes nothing", fix));
         }
-        refuse_invalid(self.errors, self.values.keys(), "field of this request")
+        refuse_invalid(self.errors, self.values.keys(), "field of this request").map(|()| body)
     }
 
     /// While the schema of the body is generated, adds the field and returns the schema.
@@ -147,7 +164,8 @@ impl<'a> Fields<'a> {
     }
 
     fn parse<T: Field>(&mut self, name: &str, value: &RawValue) -> Option<T> {
-        let parsed = T::from_json(value);
+        let typed = self.is_form.then(|| form_value::<T>(value)).flatten();
+        let parsed = T::from_json(typed.as_deref().unwrap_or(value));
         parsed.map_err(|invalid| self.add_error(name, invalid)).ok()
     }
 
@@ -160,6 +178,24 @@ impl<'a> Fields<'a> {
 
     fn add_error(&mut self, name: &str, invalid: InvalidValue) {
         self.errors.push(FieldError::new(name, invalid));
+    }
+}
+
+/// What a string in a form stands for: null if it is empty and the field can be null, and JSON if the field is no string. `None`:
+/// the string itself.
+fn form_value<T: Field>(value: &RawValue) -> Option<Box<RawValue>> {
+    let types = T::schema()["type"].take();
+    let can_be = |name: &str| {
+        types == name
+            || types
+                .as_array()
+                .is_some_and(|types| types.contains(&name.into()))
+    };
+    let text = String::from_json(value).ok()?;
+    match text.as_str() {
+        "" if can_be("null") => Some(RawValue::NULL.to_owned()),
+        _ if can_be("string") => None,
+        _ => RawValue::from_string(text).ok(),
     }
 }
 

@@ -1,11 +1,12 @@
 //! Protects a server without keys from web pages of others. Only this machine can reach such a server, but so can every page
-//! that is open in a browser on it.
+//! that is open in a browser on it. Forms of other pages are also refused with keys.
 
 use crate::error::HttpProblem;
+use crate::media_type::MediaType;
 use crate::problem_type::ProblemType;
 use crate::settings::ApiSettings;
 use chat::config::Auth;
-use http::{HeaderMap, HeaderValue, Uri, header};
+use http::{HeaderMap, HeaderValue, Method, Uri, header};
 use std::net::Ipv4Addr;
 
 pub(crate) fn refuse_foreign_pages(
@@ -28,6 +29,53 @@ pub(crate) fn refuse_foreign_pages(
         );
     }
     Ok(())
+}
+
+/// Browsers let every page send a form, or a POST without a body, without a CORS preflight. So these requests must come from
+/// the server's own origin or from a listed one. Another port of this machine is another origin.
+pub(crate) fn refuse_foreign_forms(
+    cors_origins: &[String],
+    method: &Method,
+    uri: &Uri,
+    headers: &HeaderMap,
+) -> Result<(), HttpProblem> {
+    let Some(origin) = headers.get(header::ORIGIN).filter(|_| !method.is_safe()) else {
+        return Ok(());
+    };
+    let media = MediaType::of(headers);
+    let has_preflight = media == MediaType::Json
+        || method != Method::POST
+        || headers.contains_key(header::AUTHORIZATION);
+    let origin = origin.to_str().unwrap_or_default();
+    let is_accepted =
+        is_own_origin(origin, uri, headers) || cors_origins.iter().any(|one| one == origin);
+    if is_accepted || (has_preflight && !media.is_form()) {
+        return Ok(());
+    }
+    Err(HttpProblem::new(
+        ProblemType::Forbidden,
+        "a page of another origin may not send this request: list its origin in CHAT_CORS_ORIGINS",
+    ))
+}
+
+fn is_own_origin(origin: &str, uri: &Uri, headers: &HeaderMap) -> bool {
+    // Pages cannot set this header. Unlike `Host`, proxies do not replace it, and it also compares the scheme.
+    if let Some(site) = headers.get("sec-fetch-site") {
+        return site == "same-origin";
+    }
+    let (name, default_port) = match origin.split_once("://") {
+        Some(("http", name)) => (name, 80),
+        Some(("https", name)) => (name, 443),
+        _ => return false,
+    };
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| host.to_str().ok());
+    let host = uri.authority().map(|name| name.as_str()).or(host);
+    host.is_some_and(|host| {
+        host.eq_ignore_ascii_case(name)
+            || host.eq_ignore_ascii_case(&format!("{name}:{default_port}"))
+    })
 }
 
 /// Prevents DNS rebinding: a page could reach the server through a domain name that resolves to loopback, and then also read

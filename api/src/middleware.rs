@@ -5,7 +5,7 @@
 
 use crate::client_address::client_address;
 use crate::error::HttpProblem;
-use crate::foreign_pages::refuse_foreign_pages;
+use crate::foreign_pages::{refuse_foreign_forms, refuse_foreign_pages};
 use crate::limits::{self, NamedVerdict, RateLimitKey};
 use crate::paths;
 use crate::problem_type::ProblemType;
@@ -169,6 +169,8 @@ async fn run_handler(
 ) -> Result<Response, HttpProblem> {
     refuse_large_head(request.uri(), request.headers())?;
     refuse_foreign_pages(&api.settings, request.uri(), request.headers())?;
+    let origins = &api.settings.cors_origins;
+    refuse_foreign_forms(origins, request.method(), request.uri(), request.headers())?;
     let permit = api.acquire_permit()?;
     context.record(|record| record.permit = Some(permit));
     limits::count(api, context, RateLimitKey::Client(context.client)).await?;

@@ -5,6 +5,7 @@
 
 use crate::error::{FieldError, HttpProblem, refuse_invalid};
 use crate::fields::parse_in_range;
+use crate::form;
 use axum::extract::FromRequestParts;
 use axum::response::Response;
 use chat::error::Result as ChatResult;
@@ -12,7 +13,7 @@ use chat::model::{IdempotencyKey, InvalidValue, Number};
 use chat::ops::MaybeStored;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -58,17 +59,12 @@ impl Query {
             pairs: Vec::new(),
             errors: Vec::new(),
         };
-        for pair in raw.split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            match (decode(name), decode(value)) {
-                (Some(name), _) if CACHE_BUSTERS.contains(&&*name) => {}
-                (Some(name), _) if value.is_empty() && CAN_BE_EMPTY.contains(&&*name) => {}
-                (Some(name), Some(value)) => query.pairs.push((name, value)),
-                (name, _) => {
-                    let problem = "is not UTF-8 after percent-decoding";
-                    let invalid = InvalidValue::new(problem, "encode text as UTF-8");
-                    query.add_error(name.as_deref().unwrap_or(pair), invalid);
-                }
+        for pair in form::url_encoded(raw) {
+            match pair {
+                Ok((name, _)) if CACHE_BUSTERS.contains(&&*name) => {}
+                Ok((name, value)) if value.is_empty() && CAN_BE_EMPTY.contains(&&*name) => {}
+                Ok(pair) => query.pairs.push(pair),
+                Err(error) => query.errors.push(error),
             }
         }
         query
@@ -159,14 +155,6 @@ impl Query {
         let unknown = self.pairs.iter().map(|(name, _)| name);
         refuse_invalid(self.errors, unknown, "parameter of this route")
     }
-}
-
-/// Decodes `application/x-www-form-urlencoded`, as browsers write query strings. `None` if the result is not
-/// UTF-8.
-fn decode(text: &str) -> Option<String> {
-    let text = text.replace('+', " ");
-    let decoded = percent_decode_str(&text).decode_utf8().ok()?;
-    Some(decoded.into_owned())
 }
 
 /// Percent-encodes a value for the query string of a `Link` header.
@@ -353,6 +341,10 @@ mod tests {
             query.after();
             assert!(query.finish().is_err(), "{ambiguous}");
         }
+    }
+
+    fn decode(text: &str) -> Option<String> {
+        Query::parse(&format!("q={text}")).take("q")
     }
 
     #[test]

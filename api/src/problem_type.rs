@@ -71,7 +71,7 @@ impl ProblemType {
             Self::MalformedBody => (
                 S::BAD_REQUEST,
                 "malformed-body",
-                "The body is not valid JSON",
+                "The body cannot be parsed",
             ),
             Self::Unauthenticated => (
                 S::UNAUTHORIZED,
@@ -128,7 +128,7 @@ impl ProblemType {
             Self::UnsupportedMediaType => (
                 S::UNSUPPORTED_MEDIA_TYPE,
                 "unsupported-media-type",
-                "Only JSON is accepted",
+                "The media type of the body is not accepted",
             ),
             Self::IdempotencyMismatch => (
                 S::UNPROCESSABLE_ENTITY,

@@ -1,7 +1,7 @@
 //! Applications, their quotas and keys.
 
 use crate::auth::{Admin, KEY, TenantRequest, path_parameter};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::conditions::Unconditional;
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -22,9 +22,9 @@ use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
 
 type KeyList = List<Key>;
-type ApplicationBody = JsonBody<NewApplication>;
-type KeyBody = JsonBody<NewKey>;
-type QuotaBody = JsonBody<Quota>;
+type ApplicationBody = ParsedBody<NewApplication>;
+type KeyBody = ParsedBody<NewKey>;
+type QuotaBody = ParsedBody<Quota>;
 
 const MAX_DEPTH: u64 = 100_000;
 
@@ -46,6 +46,7 @@ impl RequestBody for NewApplication {
     const NAME: &'static str = "ApplicationBody";
     const ABOUT: &'static str = "May be wrapped as `{\"application\": {..}}` or `{\"app\": {..}}`.";
     const WRAPPERS: &'static [&'static str] = &["application", "app"];
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
@@ -109,7 +110,7 @@ async fn create(
     _: NoQuery,
     uri: Uri,
     Idempotency(key): Idempotency,
-    JsonBody(new): ApplicationBody,
+    ParsedBody(new): ApplicationBody,
 ) -> Result<Response, HttpProblem> {
     let created = api.ops.create_application(new.name, key).await?;
     let location = format!("{}/{}", uri.path(), created.application.token.as_str());
@@ -225,7 +226,7 @@ async fn rename(
     _: NoQuery,
     _: AlreadyIdempotent,
     _: Unconditional,
-    JsonBody(new): ApplicationBody,
+    ParsedBody(new): ApplicationBody,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.rename_application(tenant.id, new.name).await?;
     Ok(json(StatusCode::OK, &Application::from(application)))
@@ -249,7 +250,7 @@ async fn set_quota(
     _: NoQuery,
     _: AlreadyIdempotent,
     _: Unconditional,
-    JsonBody(quota): QuotaBody,
+    ParsedBody(quota): QuotaBody,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.set_quota(tenant.id, quota).await?;
     Ok(json(StatusCode::OK, &Application::from(application)))
@@ -296,7 +297,7 @@ async fn rotate_key(
     tenant: TenantRequest,
     _: NoQuery,
     _: NotReplayable,
-    JsonBody(new): KeyBody,
+    ParsedBody(new): KeyBody,
 ) -> Result<Response, HttpProblem> {
     let access = new.access.unwrap_or(Access::Write);
     let (application, key, secret) = api

@@ -1,7 +1,7 @@
 //! Chats of an application, and their gaps.
 
 use crate::auth::{ChatNumber, ChatRequest, TenantRequest};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -23,8 +23,8 @@ use utoipa_axum::routes;
 
 type ChatList = List<Chat>;
 type GapList = List<Gap>;
-type ChatBody = JsonBody<NewChat>;
-type ChatEditBody = JsonBody<ChatEdit>;
+type ChatBody = ParsedBody<NewChat>;
+type ChatEditBody = ParsedBody<ChatEdit>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![
@@ -39,6 +39,7 @@ impl RequestBody for NewChat {
     const ABOUT: &'static str = "May be wrapped as `{\"chat\": {..}}`.";
     const WRAPPERS: &'static [&'static str] = &["chat"];
     const CAN_BE_EMPTY: bool = true;
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
@@ -53,6 +54,7 @@ impl RequestBody for ChatEdit {
     const ABOUT: &'static str =
         "At least one field is required. Null clears a field; a missing field is not changed.";
     const WRAPPERS: &'static [&'static str] = NewChat::WRAPPERS;
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
@@ -95,7 +97,7 @@ async fn create(
     _: NoQuery,
     Idempotency(key): Idempotency,
     wait: WaitPreference,
-    JsonBody(new): ChatBody,
+    ParsedBody(new): ChatBody,
 ) -> Result<Response, HttpProblem> {
     let chat = api
         .ops
@@ -206,7 +208,7 @@ async fn edit(
     _: NoQuery,
     Idempotency(key): Idempotency,
     headers: ChangeHeaders,
-    JsonBody(edit): ChatEditBody,
+    ParsedBody(edit): ChatEditBody,
 ) -> Result<Response, HttpProblem> {
     let (wait, path) = (headers.wait, tenant.uri.path());
     let options = headers.into_options(tenant.origin());

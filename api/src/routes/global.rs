@@ -3,7 +3,7 @@
 
 use super::messages::{AcceptedOrMessage, created};
 use crate::auth::{Admin, authenticate_application, credential};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
 use crate::parameters::{Idempotency, NoQuery, Query, WaitPreference};
@@ -22,7 +22,7 @@ use utoipa_axum::routes;
 
 type AdminChatList = List<AdminChat, String>;
 type AdminMessageList = List<AdminMessage, String>;
-type AddressedMessageBody = JsonBody<AddressedMessage>;
+type AddressedMessageBody = ParsedBody<AddressedMessage>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![routes!(list_chats), routes!(list_messages, create)]
@@ -97,6 +97,7 @@ impl RequestBody for AddressedMessage {
     const NAME: &'static str = "AddressedMessageBody";
     const ABOUT: &'static str = "A message together with its application and chat.";
     const WRAPPERS: &'static [&'static str] = NewMessage::WRAPPERS;
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
@@ -126,7 +127,7 @@ async fn create(
     _: NoQuery,
     Idempotency(key): Idempotency,
     wait: WaitPreference,
-    JsonBody(body): AddressedMessageBody,
+    ParsedBody(body): AddressedMessageBody,
 ) -> Result<Response, HttpProblem> {
     let AddressedMessage {
         token,

@@ -1,7 +1,7 @@
 //! Users: their tokens, and the chats of which they are members.
 
 use crate::auth::{ChatNumber, TenantRequest, UserName};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::error::HttpProblem;
 use crate::fields::{Field, Fields, RequestBody, whole_number};
 use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
@@ -20,7 +20,7 @@ use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
 
 type MemberList = List<Member, String>;
-type TokenBody = JsonBody<NewToken>;
+type TokenBody = ParsedBody<NewToken>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![routes!(issue_token), routes!(list), routes!(add, remove)]
@@ -82,7 +82,7 @@ async fn issue_token(
     tenant: TenantRequest,
     _: NoQuery,
     _: AlreadyIdempotent,
-    JsonBody(new): TokenBody,
+    ParsedBody(new): TokenBody,
 ) -> Result<Response, HttpProblem> {
     let NewToken { user, lifetime } = new;
     let expires_at = clock::now().plus(lifetime.0 * 1_000);

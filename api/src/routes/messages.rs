@@ -2,7 +2,7 @@
 
 use super::search::{self, SearchResult};
 use crate::auth::{ChatNumber, ChatRequest, MessageNumbers, TenantRequest};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -24,8 +24,8 @@ use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
 
-type MessageBody = JsonBody<NewMessage>;
-type MessageEditBody = JsonBody<MessageEdit>;
+type MessageBody = ParsedBody<NewMessage>;
+type MessageEditBody = ParsedBody<MessageEdit>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![
@@ -40,9 +40,10 @@ impl RequestBody for NewMessage {
     const ABOUT: &'static str = "It needs text or metadata. \
         May be wrapped as `{\"message\": {..}}`; `body` is an alias of `content`.";
     const WRAPPERS: &'static [&'static str] = &["message"];
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
-        fields.alias("body", "content");
+        accept_aliases_of_content(fields);
         let message = Self {
             content: fields.optional("content").unwrap_or_else(Content::none),
             author: fields.optional("author"),
@@ -67,15 +68,23 @@ impl RequestBody for MessageEdit {
     const ABOUT: &'static str =
         "At least one field is required. Null clears a field; a missing field is not changed.";
     const WRAPPERS: &'static [&'static str] = NewMessage::WRAPPERS;
+    const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
-        fields.alias("body", "content");
+        accept_aliases_of_content(fields);
         Self {
             content: fields
                 .change("content")
                 .map(|content: Option<Content>| content.unwrap_or_else(Content::none)),
             metadata: fields.change("metadata"),
         }
+    }
+}
+
+fn accept_aliases_of_content(fields: &mut Fields<'_>) {
+    fields.alias("body", "content");
+    if fields.is_form() {
+        fields.alias("name", "content");
     }
 }
 
@@ -115,7 +124,7 @@ async fn create(
     _: NoQuery,
     Idempotency(key): Idempotency,
     wait: WaitPreference,
-    JsonBody(mut message): MessageBody,
+    ParsedBody(mut message): MessageBody,
 ) -> Result<Response, HttpProblem> {
     if let Some(user) = &tenant.user {
         message = message.by_user(user)?;
@@ -304,7 +313,7 @@ async fn edit(
     _: NoQuery,
     Idempotency(key): Idempotency,
     headers: ChangeHeaders,
-    JsonBody(edit): MessageEditBody,
+    ParsedBody(edit): MessageEditBody,
 ) -> Result<Response, HttpProblem> {
     require_author(&api, &tenant, chat, number).await?;
     let (key, wait, path) = (tenant.own_key(key), headers.wait, tenant.uri.path());

@@ -1,7 +1,7 @@
 //! What users have read, and who is typing.
 
 use crate::auth::{CallerRequest, ChatNumber, ChatRequest, TenantRequest, UserName};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
 use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
@@ -20,7 +20,7 @@ use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
 
 type MemberChatList = List<MemberChat>;
-type ReadBody = JsonBody<ReadPosition>;
+type ReadBody = ParsedBody<ReadPosition>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![routes!(list), routes!(mark_read), routes!(report_typing)]
@@ -96,7 +96,7 @@ async fn mark_read(
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
     _: AlreadyIdempotent,
-    JsonBody(ReadPosition { through }): ReadBody,
+    ParsedBody(ReadPosition { through }): ReadBody,
 ) -> Result<Response, HttpProblem> {
     let user = require_user(&tenant)?;
     api.ops.mark_read(tenant.id, chat, user, through).await?;

@@ -1,7 +1,7 @@
 //! Webhooks of an application: their settings, and whether they work. Workers send the requests.
 
 use crate::auth::{TenantRequest, path_parameter};
-use crate::body::JsonBody;
+use crate::body::ParsedBody;
 use crate::error::HttpProblem;
 use crate::fields::{Field, Fields, RequestBody, json_type};
 use crate::parameters::{AlreadyIdempotent, NoQuery, NotReplayable};
@@ -25,8 +25,8 @@ use utoipa_axum::routes;
 pub(crate) const WEBHOOK: &str = "webhook_id";
 
 type WebhookList = List<Webhook>;
-type NewWebhookBody = JsonBody<NewWebhook>;
-type EditBody = JsonBody<WebhookEdit>;
+type NewWebhookBody = ParsedBody<NewWebhook>;
+type EditBody = ParsedBody<WebhookEdit>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![
@@ -185,7 +185,7 @@ async fn create(
     tenant: TenantRequest,
     _: NoQuery,
     _: NotReplayable,
-    JsonBody(new): NewWebhookBody,
+    ParsedBody(new): NewWebhookBody,
 ) -> Result<Response, HttpProblem> {
     let url = new.url.expect("a body without a valid URL is refused");
     check_host(&api, &url)?;
@@ -260,7 +260,7 @@ async fn edit(
     parameters: RawPathParams,
     _: NoQuery,
     _: AlreadyIdempotent,
-    JsonBody(WebhookEdit { url, enabled }): EditBody,
+    ParsedBody(WebhookEdit { url, enabled }): EditBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, WEBHOOK);
     if let Some(url) = &url {

@@ -56,13 +56,13 @@ async fn a_malformed_body_is_refused_with_the_position_of_the_error() {
 #[tokio::test]
 async fn other_media_types_are_refused_with_a_hint_to_send_json() {
     let system = start_system().await;
-    for media in [
-        "application/x-www-form-urlencoded",
-        "multipart/form-data; boundary=x",
-        "text/plain",
-        "application/xml",
+    for (media, body) in [
+        ("application/x-www-form-urlencoded", r#"{"name":"a"}"#),
+        ("application/x-www-form-urlencoded", r#" {"name":"a=b"}"#),
+        ("text/plain", "name=a"),
+        ("application/xml", "name=a"),
     ] {
-        let refused = post_raw(&system, media, "name=a")
+        let refused = post_raw(&system, media, body)
             .await
             .expect_problem(415, "unsupported-media-type");
         assert!(

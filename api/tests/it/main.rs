@@ -15,6 +15,7 @@ mod contract;
 mod document;
 mod events;
 mod faults;
+mod forms;
 mod headers_and_admin_port;
 mod idempotency;
 mod keys;
