@@ -39,6 +39,9 @@ impl<T: RequestBody> FromRequest<Arc<ApiState>> for ParsedBody<T> {
     }
 }
 
+/// For routes that change something and have no body: any field is refused, not ignored.
+pub(crate) type NoBody = ParsedBody<()>;
+
 impl<T: RequestBody> PartialSchema for ParsedBody<T> {
     fn schema() -> RefOr<Schema> {
         serde_json::from_value(fields::schema::<T>()).expect("`fields` generates a valid schema")

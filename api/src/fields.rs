@@ -30,6 +30,15 @@ pub(crate) trait RequestBody: Sized {
     fn read(fields: &mut Fields<'_>) -> Self;
 }
 
+impl RequestBody for () {
+    const NAME: &'static str = "NoBody";
+    const ABOUT: &'static str = "No fields.";
+    const CAN_BE_EMPTY: bool = true;
+    const CAN_BE_FORM: bool = true;
+
+    fn read(_: &mut Fields<'_>) {}
+}
+
 /// The fields of a JSON object. They are removed one by one, and errors are collected.
 pub(crate) struct Fields<'a> {
     /// As text, because a parsed number may have lost digits.

@@ -220,7 +220,7 @@ fn problem_types(path: &str, method: &str, operation: &Value) -> Vec<ProblemType
     let within_chat = path.contains(CHAT) || path.ends_with("/messages");
     let writes = method != "get";
     add_if(
-        operation.get("requestBody").is_some(),
+        writes,
         &[
             ProblemType::MalformedBody,
             ProblemType::BodyTimeout,

@@ -192,7 +192,12 @@ async fn attempt(client: &Client, (method, template): &Operation<'_>, at: Target
     let call = client.call(method.clone(), &path);
     let is_addressed = *template == "/api/v1/messages";
     let body = match method.as_str() {
-        _ if template.contains("/keys") => None,
+        _ if ["/keys", "/members", "/typing", "/secret", "/test"]
+            .iter()
+            .any(|part| template.contains(part)) =>
+        {
+            None
+        }
         "POST" if is_addressed => Some(json!({
             "application_token": at.token, "chat_number": at.chat, "content": INTRUDERS_TEXT,
         })),

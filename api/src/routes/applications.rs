@@ -1,7 +1,7 @@
 //! Applications, their quotas and keys.
 
 use crate::auth::{Admin, KEY, TenantRequest, path_parameter};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::conditions::Unconditional;
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -271,6 +271,7 @@ async fn delete(
     tenant: TenantRequest,
     _: NoQuery,
     _: Unconditional,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops.delete_application(tenant.id).await?;
     let deleted = DeletedApplication {
@@ -350,6 +351,7 @@ async fn revoke_key(
     tenant: TenantRequest,
     parameters: RawPathParams,
     _: NoQuery,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, KEY);
     api.ops.revoke_key(tenant.id, id).await?;

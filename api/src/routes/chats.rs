@@ -1,7 +1,7 @@
 //! Chats of an application, and their gaps.
 
 use crate::auth::{ChatNumber, ChatRequest, TenantRequest};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -242,6 +242,7 @@ async fn delete(
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
     headers: ChangeHeaders,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());

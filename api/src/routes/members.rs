@@ -1,7 +1,7 @@
 //! Users: their tokens, and the chats of which they are members.
 
 use crate::auth::{ChatNumber, TenantRequest, UserName};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
 use crate::fields::{Field, Fields, RequestBody, whole_number};
 use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
@@ -146,6 +146,7 @@ async fn add(
     UserName(user): UserName,
     _: NoQuery,
     _: AlreadyIdempotent,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops.add_member(tenant.id, chat, &user).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
@@ -167,6 +168,7 @@ async fn remove(
     ChatNumber(chat): ChatNumber,
     UserName(user): UserName,
     _: NoQuery,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops.remove_member(tenant.id, chat, &user).await?;
     Ok(StatusCode::NO_CONTENT.into_response())

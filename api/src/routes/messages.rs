@@ -2,7 +2,7 @@
 
 use super::search::{self, SearchResult};
 use crate::auth::{ChatNumber, ChatRequest, MessageNumbers, TenantRequest};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -351,6 +351,7 @@ async fn delete(
     MessageNumbers(chat, number): MessageNumbers,
     _: NoQuery,
     headers: ChangeHeaders,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     require_author(&api, &tenant, chat, number).await?;
     let wait = headers.wait;

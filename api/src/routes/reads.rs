@@ -1,7 +1,7 @@
 //! What users have read, and who is typing.
 
 use crate::auth::{CallerRequest, ChatNumber, ChatRequest, TenantRequest, UserName};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
 use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
@@ -121,6 +121,7 @@ async fn report_typing(
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
     _: AlreadyIdempotent,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let user = require_user(&tenant)?;
     let key = format!("typing:{}:{}", tenant.id.app().get(), user.as_str());

@@ -1,7 +1,7 @@
 //! Webhooks of an application: their settings, and whether they work. Workers send the requests.
 
 use crate::auth::{TenantRequest, path_parameter};
-use crate::body::ParsedBody;
+use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
 use crate::fields::{Field, Fields, RequestBody, json_type};
 use crate::parameters::{AlreadyIdempotent, NoQuery, NotReplayable};
@@ -283,6 +283,7 @@ async fn delete(
     tenant: TenantRequest,
     parameters: RawPathParams,
     _: NoQuery,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, WEBHOOK);
     api.ops.delete_webhook(tenant.id, id).await?;
@@ -305,6 +306,7 @@ async fn rotate_secret(
     parameters: RawPathParams,
     _: NoQuery,
     _: NotReplayable,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, WEBHOOK);
     let rotated = api.ops.rotate_webhook_secret(tenant.id, id).await?;
@@ -327,6 +329,7 @@ async fn test(
     parameters: RawPathParams,
     _: NoQuery,
     _: AlreadyIdempotent,
+    _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, WEBHOOK);
     let webhook = api.ops.test_webhook(tenant.id, id).await?;

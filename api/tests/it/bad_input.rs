@@ -1,5 +1,6 @@
 //! Malformed and invalid requests, and unusual ones that can mean only one thing.
 
+use crate::contract::DOCUMENT;
 use crate::system::{System, start_system};
 use http::Method;
 use serde_json::json;
@@ -268,6 +269,31 @@ async fn unknown_and_repeated_parameters_are_refused() {
         .await
         .expect_invalid(&["force"]);
     system.get(&chat).await.expect(200);
+}
+
+#[tokio::test]
+async fn every_route_that_changes_something_refuses_an_unknown_field() {
+    let system = start_system().await;
+    let chat = system.create_chat().await;
+    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
+        let path = template
+            .replace("{token}", chat.split('/').nth(4).unwrap())
+            .replace("{chat_number}", "1")
+            .replace("{message_number}", "1");
+        for method in methods
+            .as_object()
+            .unwrap()
+            .keys()
+            .filter(|method| *method != "get")
+        {
+            let call = system.call(method.to_uppercase().parse().unwrap(), &path);
+            let refused = call.json(json!({ "colour": "red" })).send().await;
+            let errors = refused.body["errors"].as_array();
+            let is_named =
+                errors.is_some_and(|errors| errors.iter().any(|error| error["field"] == "colour"));
+            assert!(is_named, "{method} {template}: {refused:?}");
+        }
+    }
 }
 
 #[tokio::test]

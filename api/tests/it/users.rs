@@ -194,8 +194,12 @@ async fn a_user_is_the_author_of_own_messages_and_changes_no_others() {
     assert_eq!(bob.get(&first).await.expect(200).body["author"], "ada");
 
     let edit = json!({ "content": "edited" });
-    for method in [Method::PATCH, Method::DELETE] {
-        let refused = bob.send(method, &first, edit.clone()).await;
+    for (method, body) in [
+        (Method::PATCH, &edit),
+        (Method::PUT, &edit),
+        (Method::DELETE, &json!({})),
+    ] {
+        let refused = bob.send(method, &first, body.clone()).await;
         refused.expect_problem(403, "forbidden");
     }
     ada.send(Method::PATCH, &first, edit).await.expect(202);
