@@ -12,7 +12,7 @@ use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
 use http::request::Parts;
-use http::{HeaderMap, header};
+use http::{HeaderMap, Method, header};
 use http_body_util::BodyExt;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::{RawValue, to_raw_value};
@@ -36,6 +36,22 @@ impl<T: RequestBody> FromRequest<Arc<ApiState>> for ParsedBody<T> {
         let (parts, body) = request.into_parts();
         let body = receive(&parts, body, api).await?;
         parse(&parts.headers, body).await.map(Self)
+    }
+}
+
+/// The parsed body of an edit. `None`: a PUT without a body, which changes nothing.
+pub(crate) struct EditBody<T>(pub(crate) Option<T>);
+
+impl<T: RequestBody> FromRequest<Arc<ApiState>> for EditBody<T> {
+    type Rejection = HttpProblem;
+
+    async fn from_request(request: Request, api: &Arc<ApiState>) -> Result<Self, HttpProblem> {
+        let (parts, body) = request.into_parts();
+        let body = receive(&parts, body, api).await?;
+        if body.is_empty() && parts.method == Method::PUT {
+            return Ok(Self(None));
+        }
+        Ok(Self(Some(parse(&parts.headers, body).await?)))
     }
 }
 

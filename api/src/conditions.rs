@@ -5,15 +5,17 @@
 //! ignores it.
 
 use crate::error::HttpProblem;
-use crate::parameters::{WaitPreference, refuse_header};
+use crate::parameters::{MAX_WAIT_S, WaitPreference, refuse_header};
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
 use chat::command::Origin;
+use chat::error::Error;
 use chat::model::{self, FieldRevs, IfMatch, Rev};
-use chat::ops::ChangeOptions;
+use chat::ops::{ChangeOptions, MaybeStored};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use std::convert::Infallible;
+use std::time::Duration;
 
 /// The opaque part of an entity tag, without its quotes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,6 +102,30 @@ impl<S: Sync> FromRequestParts<S> for ChangeHeaders {
 }
 
 impl ChangeHeaders {
+    /// For an edit that changes nothing: the object as soon as it is stored. `read` waits as long as it is told.
+    pub(crate) async fn unchanged<T, F>(
+        &self,
+        read: impl FnOnce(Duration) -> F,
+        state: impl FnOnce(&T) -> FieldRevs,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<MaybeStored<T>, Error>>,
+    {
+        let wait = self
+            .wait
+            .time_left()
+            .unwrap_or(Duration::from_secs(MAX_WAIT_S));
+        let MaybeStored::Stored(object) = read(wait).await? else {
+            return Err(Error::NotYetStored);
+        };
+        match &self.if_match {
+            Some(IfMatch::OneOf(states)) if !states.contains(&state(&object)) => {
+                Err(Error::PreconditionFailed)
+            }
+            _ => Ok(object),
+        }
+    }
+
     pub(crate) fn into_options(self, origin: Origin) -> ChangeOptions {
         ChangeOptions {
             if_match: self.if_match,

@@ -4,6 +4,7 @@
 //! `body`), a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,
 //! access log). This crate contains no business rules and does not depend on drivers of databases or brokers.
 
+mod aliases;
 mod auth;
 mod body;
 mod client_address;

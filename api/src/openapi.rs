@@ -19,7 +19,6 @@ use utoipa::openapi::OpenApi;
         title = "ChatSystem",
         description = "Applications have chats, chats have messages; each is numbered from 1 within its parent. \
             Creates, edits and deletes are accepted durably and stored a moment later.\n\n\
-            Every path also works without `/api/v1`, and `/apps` is an alias of `/applications`. \
             Every error is `application/problem+json` (RFC 9457). \
             If the server runs without keys (on loopback only), no credentials are needed.",
     ),
@@ -43,6 +42,10 @@ pub(crate) fn complete(generated: &OpenApi) -> Value {
     let mut document = serde_json::to_value(generated).expect("an OpenAPI document is JSON");
     complete_components(&mut document["components"]);
     for (path, methods) in object(&mut document["paths"]) {
+        if methods.get("patch").is_some() {
+            // PUT is an alias there.
+            object(methods).shift_remove("put");
+        }
         for (method, operation) in object(methods) {
             complete_operation(path, method, operation);
         }
@@ -116,12 +119,6 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
         .as_str()
         .unwrap_or_default()
         .to_owned();
-    let has_patch =
-        ["edit", "rename", "change"].contains(&id.split('_').next().unwrap_or_default());
-    if method == "put" && has_patch {
-        // PUT and PATCH have the same handler, but operation ids must be unique.
-        operation["operationId"] = format!("{id}_by_put").into();
-    }
     let body = operation.pointer_mut("/requestBody/content/application~1json/schema");
     if let Some(body) = body.filter(|body| body["oneOf"].is_array()) {
         // utoipa describes an optional body as one that can also be a JSON null, which the API refuses.

@@ -252,7 +252,7 @@ pub(crate) struct WaitPreference {
 }
 
 const PREFER: &str = "Prefer";
-const MAX_WAIT_S: u64 = 10;
+pub(crate) const MAX_WAIT_S: u64 = 10;
 
 impl WaitPreference {
     /// An invalid preference is ignored, as RFC 7240 requires.

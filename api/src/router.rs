@@ -1,6 +1,5 @@
 //! The router of the API and its OpenAPI document, built from the same list of routes. The document describes each
-//! route once, but the router serves it under several paths: with and without `/api/v1`, and with `/apps` for
-//! `/applications`, as in the earlier systems.
+//! route once, but the router serves it under several paths: with and without `/api/v1`, and under its `aliases`.
 
 use crate::body::MAX_BODY_BYTES;
 use crate::error::HttpProblem;
@@ -11,7 +10,7 @@ use crate::routes::{
 };
 use crate::settings::ApiSettings;
 use crate::streams::StreamPlaces;
-use crate::{cors, middleware, openapi, page, paths};
+use crate::{aliases, cors, middleware, openapi, page, paths};
 use axum::extract::State;
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::Response;
@@ -81,9 +80,12 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
     let mut router = Router::new();
     for (_, paths, methods) in routes() {
         for path in paths.paths.keys() {
-            let methods = methods.clone().layer(middleware(path));
-            for served_path in served_paths(path) {
-                router = router.route(&served_path, methods.clone());
+            let alias = aliases::under_apps(path, &methods);
+            for (served_path, methods) in alias.into_iter().chain([(path.clone(), methods.clone())])
+            {
+                let methods = methods.layer(middleware(path));
+                router = router.route(&format!("{BASE_PATH}{served_path}"), methods.clone());
+                router = router.route(&served_path, methods);
             }
         }
     }
@@ -109,6 +111,7 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
                 .layer(map_response(redirect_relatively))
                 .layer(middleware("/docs")),
         )
+        .merge(aliases::api_docs().layer(middleware("/docs")))
         .fallback_service(
             any(async || HttpProblem::from_status(StatusCode::NOT_FOUND))
                 .layer(middleware("unmatched")),
@@ -167,33 +170,4 @@ fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     .into_iter()
     .flatten()
     .collect()
-}
-
-/// All paths under which a route is served: with and without `BASE_PATH`, and with `/apps` for
-/// `/applications`.
-fn served_paths(path: &str) -> Vec<String> {
-    let alias = path
-        .strip_prefix("/applications")
-        .map(|rest| format!("/apps{rest}"));
-    let names = std::iter::once(path.to_owned()).chain(alias);
-    names
-        .flat_map(|name| [format!("{BASE_PATH}{name}"), name])
-        .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_route_is_served_with_and_without_the_base_path_and_under_its_alias() {
-        let expected = [
-            "/api/v1/applications/{token}",
-            "/applications/{token}",
-            "/api/v1/apps/{token}",
-            "/apps/{token}",
-        ];
-        assert_eq!(served_paths("/applications/{token}"), expected);
-        assert_eq!(served_paths("/messages"), ["/api/v1/messages", "/messages"]);
-    }
 }

@@ -33,6 +33,9 @@ def filter_failure(context, failure, case, response):
     if kind == "UseAfterFree":
         # The route /status also works for deleted messages, and a user who was removed can be added again.
         return not case.path.endswith("/status") and "/members" not in case.path
+    if kind == "UnsupportedMethodResponse":
+        # PUT is an alias of PATCH.
+        return case.method.upper() != "PUT" or "patch" not in case.operation.schema[case.path]
     if kind != "RejectedPositiveData":
         return True
     if response.status_code in (304, 410, 412, 422):

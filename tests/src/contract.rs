@@ -6,6 +6,7 @@ use crate::client::Response;
 use jsonschema::Validator;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -52,18 +53,24 @@ impl Contract {
         let problem = schemas.validator(&json!({ "$ref": "#/components/schemas/Problem" }));
         let routes = object(&document["paths"])
             .iter()
-            .map(|(template, operations)| Route {
-                template: template.clone(),
-                operations: object(operations)
-                    .iter()
-                    .map(|(method, operation)| (method_of(method), schemas.responses(operation)))
-                    .collect(),
+            .map(|(template, operations)| {
+                let described = object(operations).iter();
+                let described = described.map(|(method, operation)| (method_of(method), operation));
+                // PUT is an alias of PATCH.
+                let put = operations.get("patch").map(|patch| (Method::PUT, patch));
+                let operations = described.chain(put);
+                Route {
+                    template: template.clone(),
+                    operations: operations
+                        .map(|(method, operation)| (method, schemas.responses(operation)))
+                        .collect(),
+                }
             })
             .collect();
         Self { routes, problem }
     }
 
-    /// Every method of every path in the document.
+    /// Every method of every path in the document, and PUT beside each PATCH.
     pub fn operations(&self) -> Vec<(Method, &str)> {
         let mut operations: Vec<(Method, &str)> = self
             .routes
@@ -90,7 +97,9 @@ impl Contract {
         }
         let operations = self.route_of(path).map(|route| &route.operations);
         match operations.map(|operations| operations.get(method)) {
-            Some(Some(responses)) => described_faults(responses, response, &mut faults),
+            Some(Some(responses)) => {
+                described_faults(responses, &without_alias(path, response), &mut faults);
+            }
             Some(None) if response.status == 405 && !response.header("allow").is_empty() => {}
             Some(None) => {
                 faults.push("the method is not described, but was not refused with 405".to_owned())
@@ -129,7 +138,13 @@ impl Contract {
     /// The route of a path, with or without `/api/v1`, and with `/apps` or `/applications`. A literal segment
     /// is a better match than a parameter.
     fn route_of(&self, path: &str) -> Option<&Route> {
-        let path = path.split('?').next().unwrap_or_default();
+        let (path, query) = path.split_once('?').unwrap_or((path, ""));
+        let is_search = query
+            .split('&')
+            .any(|pair| pair.starts_with("query=") || pair.starts_with("q="));
+        if is_search && path.contains("/chats/") && path.ends_with("/messages") {
+            return self.route_of(&format!("{path}/search"));
+        }
         let path = path.strip_suffix('/').unwrap_or(path);
         let rest = path.strip_prefix(BASE).unwrap_or(path);
         let renamed = rest
@@ -143,6 +158,23 @@ impl Contract {
             .filter(|route| matches_template(&route.template, &segments))
             .min_by_key(|route| route.template.matches('{').count())
     }
+}
+
+/// Under `/apps`, the response to a create has its number under a second name.
+fn without_alias<'a>(path: &str, response: &'a Response) -> Cow<'a, Response> {
+    let mut response = Cow::Borrowed(response);
+    let alias = if path.contains("/messages") {
+        "message_number"
+    } else {
+        "chat_number"
+    };
+    if response.status == 201
+        && path.contains("/apps/")
+        && let Some(fields) = response.to_mut().body.as_object_mut()
+    {
+        fields.remove(alias);
+    }
+    response
 }
 
 fn matches_template(template: &str, segments: &[&str]) -> bool {

@@ -1,7 +1,7 @@
 //! Applications, their quotas and keys.
 
 use crate::auth::{Admin, KEY, TenantRequest, path_parameter};
-use crate::body::{NoBody, ParsedBody};
+use crate::body::{EditBody, NoBody, ParsedBody};
 use crate::conditions::Unconditional;
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -44,7 +44,7 @@ struct NewApplication {
 
 impl RequestBody for NewApplication {
     const NAME: &'static str = "ApplicationBody";
-    const ABOUT: &'static str = "May be wrapped as `{\"application\": {..}}` or `{\"app\": {..}}`.";
+    const ABOUT: &'static str = "Names need not be unique.";
     const WRAPPERS: &'static [&'static str] = &["application", "app"];
     const CAN_BE_FORM: bool = true;
 
@@ -226,9 +226,12 @@ async fn rename(
     _: NoQuery,
     _: AlreadyIdempotent,
     _: Unconditional,
-    ParsedBody(new): ApplicationBody,
+    EditBody(new): EditBody<NewApplication>,
 ) -> Result<Response, HttpProblem> {
-    let application = api.ops.rename_application(tenant.id, new.name).await?;
+    let application = match new {
+        Some(new) => api.ops.rename_application(tenant.id, new.name).await?,
+        None => api.ops.application(tenant.id).await?,
+    };
     Ok(json(StatusCode::OK, &Application::from(application)))
 }
 

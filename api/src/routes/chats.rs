@@ -1,7 +1,7 @@
 //! Chats of an application, and their gaps.
 
 use crate::auth::{ChatNumber, ChatRequest, TenantRequest};
-use crate::body::{NoBody, ParsedBody};
+use crate::body::{EditBody, NoBody, ParsedBody};
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 
 impl RequestBody for NewChat {
     const NAME: &'static str = "ChatBody";
-    const ABOUT: &'static str = "May be wrapped as `{\"chat\": {..}}`.";
+    const ABOUT: &'static str = "A chat needs no name, and the request no body.";
     const WRAPPERS: &'static [&'static str] = &["chat"];
     const CAN_BE_EMPTY: bool = true;
     const CAN_BE_FORM: bool = true;
@@ -208,9 +208,14 @@ async fn edit(
     _: NoQuery,
     Idempotency(key): Idempotency,
     headers: ChangeHeaders,
-    ParsedBody(edit): ChatEditBody,
+    EditBody(edit): EditBody<ChatEdit>,
 ) -> Result<Response, HttpProblem> {
     let (wait, path) = (headers.wait, tenant.uri.path());
+    let Some(edit) = edit else {
+        let read = |wait| api.ops.chat_when_stored(tenant.id, chat, wait);
+        let chat = headers.unchanged(read, |chat| chat.field_revs).await?;
+        return Ok(wait.add_to(shown(StatusCode::OK, chat)));
+    };
     let options = headers.into_options(tenant.origin());
     let change = api.ops.edit_chat(tenant.id, chat, edit, key, options);
     let change = change.await?;

@@ -1,8 +1,8 @@
 //! Messages of a chat.
 
-use super::search::{self, SearchResult};
+use super::search;
 use crate::auth::{ChatNumber, ChatRequest, MessageNumbers, TenantRequest};
-use crate::body::{NoBody, ParsedBody};
+use crate::body::{EditBody, NoBody, ParsedBody};
 use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
 use crate::fields::{Fields, RequestBody};
@@ -37,8 +37,7 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 
 impl RequestBody for NewMessage {
     const NAME: &'static str = "MessageBody";
-    const ABOUT: &'static str = "It needs text or metadata. \
-        May be wrapped as `{\"message\": {..}}`; `body` is an alias of `content`.";
+    const ABOUT: &'static str = "It needs text or metadata.";
     const WRAPPERS: &'static [&'static str] = &["message"];
     const CAN_BE_FORM: bool = true;
 
@@ -160,22 +159,7 @@ fn shown(status: StatusCode, message: model::Message) -> Response {
     tag.add_to(json(status, &Message::from(message)))
 }
 
-/// A page of messages, or search results if `query` was sent.
-#[derive(ToSchema)]
-#[serde(untagged)]
-#[schema(as = MessagesOrFound)]
-#[expect(
-    dead_code,
-    reason = "only its schema is used: each variant is serialized by its own function"
-)]
-enum MessagesOrSearchResult {
-    Messages(MessageList),
-    Search(SearchResult),
-}
-
-/// List messages by number, ascending, or search them with `query`.
-///
-/// With `query`, this route works like `../messages/search` and accepts all of its parameters.
+/// List messages by number, ascending.
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/messages",
@@ -193,9 +177,8 @@ enum MessagesOrSearchResult {
         ),
         ("order" = Option<String>, Query, description = "`newest` starts at the end of the chat."),
         ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-        ("query" = Option<String>, Query, description = "Search instead of listing."),
     ),
-    responses((status = 200, description = "A page, or search results.", body = MessagesOrSearchResult)),
+    responses((status = 200, description = "A page.", body = MessageList)),
 )]
 async fn list(
     State(api): State<Arc<ApiState>>,
@@ -203,6 +186,7 @@ async fn list(
     ChatNumber(chat): ChatNumber,
     mut query: Query,
 ) -> Result<Response, HttpProblem> {
+    // An alias of `../messages/search`.
     if query.has("query") || query.has("q") {
         return search::search(&api, &tenant, Some(chat), query).await;
     }
@@ -313,10 +297,17 @@ async fn edit(
     _: NoQuery,
     Idempotency(key): Idempotency,
     headers: ChangeHeaders,
-    ParsedBody(edit): MessageEditBody,
+    EditBody(edit): EditBody<MessageEdit>,
 ) -> Result<Response, HttpProblem> {
     require_author(&api, &tenant, chat, number).await?;
     let (key, wait, path) = (tenant.own_key(key), headers.wait, tenant.uri.path());
+    let Some(edit) = edit else {
+        let read = |wait| api.ops.message(tenant.id, chat, number, wait);
+        let message = headers
+            .unchanged(read, |message| message.field_revs)
+            .await?;
+        return Ok(wait.add_to(shown(StatusCode::OK, message)));
+    };
     let options = headers.into_options(tenant.origin());
     let change = api
         .ops

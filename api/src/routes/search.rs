@@ -27,25 +27,25 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 }
 
 #[derive(Serialize, ToSchema)]
-pub(crate) struct SearchResult {
+struct SearchResult {
     /// Whether the query was too long, so that only its beginning was searched for.
-    pub(crate) query_truncated: bool,
+    query_truncated: bool,
     /// Exact up to 1,000.
-    pub(crate) total: u64,
+    total: u64,
     /// Whether there are more results than `total`.
-    pub(crate) total_capped: bool,
-    pub(crate) total_pages: u64,
-    pub(crate) page: u64,
-    pub(crate) per_page: u64,
-    pub(crate) messages: Vec<FoundMessage>,
+    total_capped: bool,
+    total_pages: u64,
+    page: u64,
+    per_page: u64,
+    messages: Vec<FoundMessage>,
     /// `after` of the next page, with `sort=newest`; null on the last page.
     #[schema(required)]
-    pub(crate) next: Option<String>,
+    next: Option<String>,
 }
 
 /// A message that matches the query.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct FoundMessage {
+struct FoundMessage {
     #[serde(flatten)]
     message: Message,
     /// The same as `number`.
@@ -62,7 +62,7 @@ pub(crate) struct FoundMessage {
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct SearchParameters {
-    /// Any text. `q` is an alias.
+    /// Any text.
     query: String,
     /// Starts at 1; page times per_page is at most 1000.
     #[param(minimum = 1, maximum = 1000)]

@@ -26,7 +26,7 @@ pub(crate) const WEBHOOK: &str = "webhook_id";
 
 type WebhookList = List<Webhook>;
 type NewWebhookBody = ParsedBody<NewWebhook>;
-type EditBody = ParsedBody<WebhookEdit>;
+type WebhookEditBody = ParsedBody<WebhookEdit>;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![
@@ -251,7 +251,7 @@ async fn show(
     path = "/applications/{token}/webhooks/{webhook_id}",
     tag = "webhooks",
     operation_id = "change_webhook",
-    request_body = EditBody,
+    request_body = WebhookEditBody,
     responses((status = 200, description = "Changed.", body = Webhook)),
 )]
 async fn edit(
@@ -260,7 +260,7 @@ async fn edit(
     parameters: RawPathParams,
     _: NoQuery,
     _: AlreadyIdempotent,
-    ParsedBody(WebhookEdit { url, enabled }): EditBody,
+    ParsedBody(WebhookEdit { url, enabled }): WebhookEditBody,
 ) -> Result<Response, HttpProblem> {
     let id = path_parameter(&parameters, WEBHOOK);
     if let Some(url) = &url {

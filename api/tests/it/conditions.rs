@@ -224,3 +224,28 @@ async fn a_get_of_a_known_state_returns_no_body() {
         2
     );
 }
+
+#[tokio::test]
+async fn a_put_without_a_body_checks_its_condition_and_a_patch_needs_a_body() {
+    let system = start_system().await;
+    let chat = system.create_chat().await;
+    let message = system.create_message(&chat, "text").await;
+    for path in [chat, message] {
+        let shown = system.get(&path).await.expect(200);
+        let put = |tag| {
+            system
+                .call(Method::PUT, &path)
+                .header("if-match", tag)
+                .send()
+        };
+        assert_eq!(put(shown.header("etag")).await.expect(200).body, shown.body);
+        put("\"7-7\"")
+            .await
+            .expect_problem(412, "precondition-failed");
+        system
+            .call(Method::PATCH, &path)
+            .send()
+            .await
+            .expect_problem(400, "malformed-body");
+    }
+}

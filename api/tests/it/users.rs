@@ -72,7 +72,7 @@ fn event(name: &str, text: &str) -> (String, String) {
 }
 
 /// Every route that is open to users needs a reason, because a new one is closed.
-const OPEN_TO_USERS: [&str; 14] = [
+const OPEN_TO_USERS: [&str; 13] = [
     "DELETE /chats/{chat_number}/messages/{message_number}",
     "GET /chats/{chat_number}",
     "GET /chats/{chat_number}/gaps",
@@ -84,7 +84,6 @@ const OPEN_TO_USERS: [&str; 14] = [
     "GET /users/{user}/chats",
     "PATCH /chats/{chat_number}/messages/{message_number}",
     "POST /chats/{chat_number}/messages",
-    "PUT /chats/{chat_number}/messages/{message_number}",
     "PUT /chats/{chat_number}/read",
     "PUT /chats/{chat_number}/typing",
 ];
