@@ -298,7 +298,8 @@ impl Field for Metadata {
 
     fn schema() -> Value {
         let about = "At most 8 KiB as compact JSON, at most five levels deep.";
-        json!({ "type": "object", "description": about })
+        // Without `additionalProperties`, generators make a type that has no fields.
+        json!({ "type": "object", "additionalProperties": true, "description": about })
     }
 }
 
@@ -463,6 +464,7 @@ mod tests {
                 },
                 "metadata": {
                     "type": ["object", "null"],
+                    "additionalProperties": true,
                     "description": "At most 8 KiB as compact JSON, at most five levels deep.",
                 },
             },

@@ -4,11 +4,14 @@
 //! Schemas are closed (`additionalProperties: false`), so that checks can be strict. The test suite
 //! validates its responses against this document.
 
+mod events;
+
 use crate::auth::{CHAT, KEY, MESSAGE, TOKEN, USER};
 use crate::conditions::IF_MATCH;
 use crate::error::ProblemDocument;
 use crate::parameters::{CAN_BE_EMPTY, IDEMPOTENCY_KEY};
 use crate::problem_type::ProblemType;
+use crate::resources::{ChatMember, DeletedChat, DeletedMessage, ReadPosition};
 use crate::routes::webhooks::WEBHOOK;
 use serde_json::{Map, Value, json};
 use utoipa::openapi::OpenApi;
@@ -22,7 +25,8 @@ use utoipa::openapi::OpenApi;
             Every error is `application/problem+json` (RFC 9457). \
             If the server runs without keys (on loopback only), no credentials are needed.",
     ),
-    components(schemas(ProblemDocument)),
+    servers((url = "/", description = "The server of this document.")),
+    components(schemas(ProblemDocument, ChatMember, DeletedChat, DeletedMessage, ReadPosition)),
     tags(
         (name = "applications", description = "Applications. None can access the data of another."),
         (name = "keys", description = "Credentials for one application."),
@@ -50,6 +54,7 @@ pub(crate) fn complete(generated: &OpenApi) -> Value {
             complete_operation(path, method, operation);
         }
     }
+    document["webhooks"] = events::webhooks();
     document
 }
 
@@ -59,8 +64,10 @@ fn object(value: &mut Value) -> &mut Map<String, Value> {
 
 fn complete_components(components: &mut Value) {
     let schemas = object(&mut components["schemas"]);
+    events::add_schemas(schemas);
     flatten(schemas);
     close(schemas);
+    add_examples(schemas);
     schemas["Problem"]["properties"]["type"]["enum"] =
         ProblemType::ALL.map(ProblemType::urn).to_vec().into();
     components["securitySchemes"] = json!({
@@ -114,6 +121,15 @@ fn close(schemas: &mut Map<String, Value>) {
     }
 }
 
+/// The examples of lists and events follow from those of their parts.
+fn add_examples(schemas: &mut Map<String, Value>) {
+    let examples =
+        serde_json::from_str::<Map<String, Value>>(include_str!("openapi/examples.json"));
+    for (name, example) in examples.expect("the examples are a JSON object") {
+        schemas[&name]["examples"] = json!([example]);
+    }
+}
+
 fn complete_operation(path: &str, method: &str, operation: &mut Value) {
     let id = operation["operationId"]
         .as_str()
@@ -123,6 +139,10 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
     if let Some(body) = body.filter(|body| body["oneOf"].is_array()) {
         // utoipa describes an optional body as one that can also be a JSON null, which the API refuses.
         *body = body["oneOf"][0].take();
+    }
+    if id == "follow_events" {
+        let stream = json!({ "schema": reference("schemas", "StreamEvent") });
+        operation["responses"]["200"]["content"]["text/event-stream"] = stream;
     }
     let parameters = operation["parameters"]
         .as_array()

@@ -391,6 +391,44 @@ impl From<model::Gap> for Gap {
     }
 }
 
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ChatMember {
+    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    pub(crate) chat_number: u64,
+    pub(crate) user: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DeletedChat {
+    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    pub(crate) number: u64,
+    #[schema(format = "uuid")]
+    pub(crate) id: String,
+    #[schema(minimum = 0)]
+    pub(crate) rev: u64,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DeletedMessage {
+    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    pub(crate) number: u64,
+    #[schema(format = "uuid")]
+    pub(crate) id: String,
+    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    pub(crate) chat_number: u64,
+    #[schema(minimum = 0)]
+    pub(crate) rev: u64,
+}
+
+/// How far a member has read a chat.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ReadPosition {
+    #[serde(flatten)]
+    pub(crate) member: ChatMember,
+    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    pub(crate) read_through: u64,
+}
+
 /// A chat and the token of its application.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AdminChat {

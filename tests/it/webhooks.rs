@@ -2,6 +2,7 @@
 
 use chat::conformance::skip::require_programs;
 use e2e::client::{Client, Response};
+use e2e::contract::webhook_faults;
 use e2e::eventually::eventually;
 use e2e::kubernetes::repository;
 use e2e::process::Process;
@@ -191,7 +192,9 @@ async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
             state["failing_since"].is_null() && state["last_success_at"].is_string()
         };
         wait_for_state(&client, &webhook, works).await;
+        let document = client.document().await;
         let received = receiver.received.lock().unwrap();
+        assert_eq!(webhook_faults(&document, &received.accepted[0]), [""; 0]);
         let is_to_url = |request: &String| request == "post /receive http/1.1";
         assert!(received.requests.iter().all(is_to_url), "{fault:?}");
     }

@@ -218,6 +218,17 @@ fn described_faults(
     }
 }
 
+/// All deviations of the body of a request to a webhook from the document.
+pub fn webhook_faults(document: &Value, body: &Value) -> Vec<String> {
+    let mut schemas = Schemas {
+        components: &document["components"],
+        compiled: HashMap::new(),
+    };
+    let described =
+        &document["webhooks"]["events"]["post"]["requestBody"]["content"]["application/json"];
+    errors(&schemas.validator(&described["schema"]), body)
+}
+
 fn errors(schema: &Validator, body: &Value) -> Vec<String> {
     if schema.is_valid(body) {
         return Vec::new();

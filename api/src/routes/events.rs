@@ -4,7 +4,7 @@
 use crate::auth::{CallerRequest, TenantRequest, verify};
 use crate::error::HttpProblem;
 use crate::parameters::{Query, WaitPreference};
-use crate::resources::{Chat, Message};
+use crate::resources::{Chat, ChatMember, DeletedChat, DeletedMessage, Message, ReadPosition};
 use crate::responses::json;
 use crate::router::ApiState;
 use crate::streams::{LongRequest, StreamPlace};
@@ -27,6 +27,7 @@ use std::time::Duration;
 use tokio::time::{Instant, Interval, interval_at, timeout};
 use tokio_util::sync::CancellationToken;
 use utoipa::ToSchema;
+use utoipa::openapi::{Array, Ref};
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
 
@@ -43,6 +44,7 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 /// Changes that follow each other, in the order in which they were stored.
 #[derive(Serialize, ToSchema)]
 struct EventPage {
+    #[schema(schema_with = list_of_events)]
     data: Vec<Event>,
     /// `after` of the next request.
     next: String,
@@ -50,42 +52,20 @@ struct EventPage {
     reset: bool,
 }
 
-#[derive(Serialize, ToSchema)]
+/// `openapi/events.rs` has its schema.
+#[derive(Serialize)]
 struct Event {
-    /// Identifies the event in `after` and `Last-Event-ID`.
     id: String,
-    #[schema(value_type = EventName)]
     event: &'static str,
-    #[schema(value_type = EventObject)]
     data: Box<RawValue>,
 }
 
-#[derive(ToSchema)]
-#[expect(
-    dead_code,
-    reason = "only its schema is used; `name` returns the texts"
-)]
-enum EventName {
-    #[serde(rename = "chat.created")]
-    ChatCreated,
-    #[serde(rename = "chat.edited")]
-    ChatEdited,
-    #[serde(rename = "chat.deleted")]
-    ChatDeleted,
-    #[serde(rename = "message.created")]
-    MessageCreated,
-    #[serde(rename = "message.edited")]
-    MessageEdited,
-    #[serde(rename = "message.deleted")]
-    MessageDeleted,
-    #[serde(rename = "member.joined")]
-    MemberJoined,
-    #[serde(rename = "member.left")]
-    MemberLeft,
+fn list_of_events() -> Array {
+    Array::new(Ref::from_schema_name("Event"))
 }
 
 /// The chat or message as it is now, or the user who has joined or left a chat.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
 #[serde(untagged)]
 enum EventObject {
     Chat(Chat),
@@ -93,35 +73,6 @@ enum EventObject {
     DeletedChat(DeletedChat),
     DeletedMessage(DeletedMessage),
     Member(ChatMember),
-}
-
-#[derive(Serialize, ToSchema)]
-struct ChatMember {
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    chat_number: u64,
-    user: String,
-}
-
-#[derive(Serialize, ToSchema)]
-struct DeletedChat {
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    number: u64,
-    #[schema(format = "uuid")]
-    id: String,
-    #[schema(minimum = 0)]
-    rev: u64,
-}
-
-#[derive(Serialize, ToSchema)]
-struct DeletedMessage {
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    number: u64,
-    #[schema(format = "uuid")]
-    id: String,
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    chat_number: u64,
-    #[schema(minimum = 0)]
-    rev: u64,
 }
 
 /// Follow the changes of an application.
@@ -194,13 +145,19 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<EventId>, HttpProblem> {
         .map_err(|invalid| HttpProblem::invalid_value(LAST_EVENT_ID, invalid))
 }
 
+/// Generated clients may accept both media types of this route. Then the first one counts.
 fn accepts_stream(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(header::ACCEPT).iter();
     let accepted = accepted.filter_map(|value| value.to_str().ok());
-    accepted
+    let mut accepted = accepted
         .flat_map(|value| value.split(','))
-        .filter_map(|range| range.split(';').next())
-        .any(|media| media.trim().eq_ignore_ascii_case("text/event-stream"))
+        .filter_map(|range| range.split(';').next());
+    let is_stream = |media: &str| match media.trim().to_ascii_lowercase().as_str() {
+        "text/event-stream" => Some(true),
+        "application/json" => Some(false),
+        _ => None,
+    };
+    accepted.find_map(is_stream).unwrap_or(false)
 }
 
 // ------------------------------------------------------------------------------------------------- page
@@ -415,16 +372,26 @@ fn format_event(event: &live::Event) -> String {
 
 /// Without an id, because a client cannot continue after it.
 fn format_signal(signal: &Signal) -> String {
-    let (chat, user) = (signal.chat.get(), signal.user.as_str());
-    let (name, data) = match signal.kind {
-        SignalKind::Read { through } => (
-            "read",
-            serde_json::json!({ "chat_number": chat, "user": user, "read_through": through.get() }),
-        ),
-        SignalKind::Typing => (
-            "typing",
-            serde_json::json!({ "chat_number": chat, "user": user }),
-        ),
+    let member = ChatMember {
+        chat_number: signal.chat.get(),
+        user: signal.user.clone().into(),
     };
-    block(None, name, &data.to_string())
+    let (name, data) = match signal.kind {
+        SignalKind::Read { through } => {
+            let read_through = through.get();
+            (
+                "read",
+                to_raw_value(&ReadPosition {
+                    member,
+                    read_through,
+                }),
+            )
+        }
+        SignalKind::Typing => ("typing", to_raw_value(&member)),
+    };
+    block(
+        None,
+        name,
+        data.expect("a signal has only strings and numbers").get(),
+    )
 }

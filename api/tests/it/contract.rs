@@ -185,7 +185,7 @@ fn check_operation(request: &str, operation: &Value, response: &Response) {
     }
 }
 
-fn validate(schema: &Value, body: &Value) {
+pub(crate) fn validate(schema: &Value, body: &Value) {
     let validator = {
         let mut validators = VALIDATORS.lock().unwrap();
         let compile = || {

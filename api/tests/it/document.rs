@@ -183,6 +183,43 @@ fn the_schema_of_a_body_lists_its_required_fields() {
     assert_eq!(schemas["AddressedMessageBody"]["required"], addressed);
 }
 
+/// Generated clients take the first alternative whose required fields are present.
+#[test]
+fn the_alternatives_of_every_union_can_be_told_apart() {
+    visit_objects(&DOCUMENT, &mut |union| {
+        let Some(alternatives) = union
+            .get("oneOf")
+            .filter(|_| !union.contains_key("discriminator"))
+        else {
+            return;
+        };
+        let required = |alternative: &Value| {
+            let schema = DOCUMENT.pointer(&alternative["$ref"].as_str()?[1..])?;
+            schema["required"].as_array()
+        };
+        let objects: Vec<_> = alternatives
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(required)
+            .collect();
+        for (index, first) in objects.iter().enumerate() {
+            let hides = |later: &&Vec<Value>| first.iter().all(|field| later.contains(field));
+            assert!(!objects[index + 1..].iter().any(hides), "{alternatives}");
+        }
+    });
+}
+
+#[test]
+fn every_body_has_an_example_and_every_example_matches_its_schema() {
+    for (name, schema) in DOCUMENT["components"]["schemas"].as_object().unwrap() {
+        match schema["examples"].get(0) {
+            Some(example) => contract::validate(schema, example),
+            None => assert!(!name.ends_with("Body"), "{name} has no example"),
+        }
+    }
+}
+
 #[tokio::test]
 async fn swagger_ui_loads_nothing_from_other_servers() {
     let system = start_system().await;

@@ -1,5 +1,6 @@
 //! Following the changes of an application: pages, and streams of server-sent events.
 
+use crate::contract::validate;
 use crate::system::{Response, System, skip, start_system, with_keys, without_keys};
 use api::ApiSettings;
 use axum::body::{Body, BodyDataStream};
@@ -42,7 +43,7 @@ impl EventStream {
         }
     }
 
-    /// The fields of the next block: id, event and data. A missing one is empty. `None`: the stream has ended.
+    /// The id, name and data of the next event, checked against the document. A missing id is empty. `None`: the stream has ended.
     pub(crate) async fn next(&mut self) -> Option<[String; 3]> {
         while !self.received.contains("\n\n") {
             let chunk = timeout(TIMEOUT, self.body.next()).await.unwrap()?;
@@ -54,6 +55,16 @@ impl EventStream {
             values.next().unwrap_or_default().to_owned()
         });
         self.received = rest.to_owned();
+        let [id, name, data] = &fields;
+        let mut event =
+            json!({ "event": name, "data": serde_json::from_str::<Value>(data).unwrap() });
+        if !id.is_empty() {
+            event["id"] = id.as_str().into();
+        }
+        validate(
+            &json!({ "$ref": "#/components/schemas/StreamEvent" }),
+            &event,
+        );
         Some(fields)
     }
 }
@@ -145,6 +156,17 @@ async fn a_waiting_poll_is_answered_by_the_next_event() {
     assert_eq!(page.header("preference-applied"), "wait=10");
     assert_eq!(events(&page)[0].0, "message.created");
     assert!(started.elapsed() < Duration::from_secs(9));
+}
+
+#[tokio::test]
+async fn a_client_that_accepts_a_page_before_a_stream_gets_a_page() {
+    let system = start_system().await;
+    let path = format!("{}/events", system.create_application().await);
+    let call = system
+        .call(Method::GET, &path)
+        .header("accept", "application/json, text/event-stream");
+    let page = timeout(TIMEOUT, call.send()).await.expect("a page ends");
+    assert_eq!(events(&page), []);
 }
 
 #[tokio::test]
