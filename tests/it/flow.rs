@@ -4,6 +4,7 @@
 mod administration;
 mod applications;
 mod deleting;
+mod earlier_systems;
 mod idempotency;
 mod keys;
 mod lists;
@@ -78,6 +79,7 @@ async fn check_everything(addresses: &Addresses) {
     idempotency::concurrent_requests_with_one_key_create_one_message(&client).await;
     deleting::deleting_a_chat_deletes_its_messages(&client).await;
     deleting::deleting_an_application_deletes_its_chats_and_messages(&client).await;
+    earlier_systems::requests_of_earlier_systems_work(addresses).await;
     administration::lists_across_applications_contain_everything_once(&client).await;
     wait_until_idle(&client, TIMEOUT).await;
 }
