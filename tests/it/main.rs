@@ -3,6 +3,7 @@
 mod accepted;
 mod browser;
 mod campaigns;
+mod clients;
 mod cluster;
 mod commands;
 mod connections;
