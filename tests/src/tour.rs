@@ -71,6 +71,14 @@ fn check_responses(responses: &[Value]) {
         twice,
         "repeating a request with its key must return the same number: {numbers:?}"
     );
+    let list = responses
+        .iter()
+        .position(|response| response["data"].is_array());
+    let [list, chat, ..] = &responses[list.expect("the tour lists messages")..] else {
+        panic!("the tour reads the chat after the list");
+    };
+    assert_eq!(list["data"].as_array().map(Vec::len), Some(2), "{list}");
+    assert_eq!(chat["messages_count"], 2, "{chat}");
     let last = responses.last().expect("the tour has requests");
     assert_eq!(last["total"], 1, "the search must find the message: {last}");
     let highlight = last["messages"][0]["highlight"].as_str();
