@@ -63,9 +63,10 @@ impl EventStream {
         length > 0
     }
 
-    /// The positions of all events, without the one with which the stream began.
+    /// The positions of all events, without `position`, which is also sent every 25 seconds.
     fn positions(&self) -> Vec<u64> {
-        let ids = self.received.split("\nid: ").skip(2);
+        let ids = self.received.split("\nid: ").skip(1);
+        let ids = ids.filter(|event| !event.contains("\nevent: position\n"));
         let positions = ids.map(|id| id.split('-').next().unwrap_or_default().parse());
         positions
             .collect::<Result<Vec<u64>, _>>()

@@ -262,6 +262,9 @@ async fn the_receiver_in_the_documentation_accepts_only_signed_requests() {
         .args(["-c", &code.replace("9000", &port.to_string())])
         .env("WEBHOOK_SECRET", secret);
     let _receiver = Process::spawn(receiver, &dir.path().join("receiver.log"));
+    // A test that fails is not sent again.
+    let connect = || TcpStream::connect(("127.0.0.1", port));
+    eventually(TIMEOUT, connect, Result::is_ok).await;
 
     let test = async || {
         let requested = post(&client, &format!("{webhook}/test")).await;
