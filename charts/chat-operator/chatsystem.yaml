@@ -500,7 +500,8 @@ spec:
                       signingKeySecretRef:
                         description: |-
                           The key that signs the tokens of users: 32 to 255 printable ASCII characters, or two keys separated by a
-                          comma, of which the first signs. Absent: the operator creates the Secret NAME-signing-key.
+                          comma, of which the first signs. Absent: the operator creates the Secret NAME-signing-key, which stays when
+                          the ChatSystem is deleted.
                         nullable: true
                         properties:
                           key:

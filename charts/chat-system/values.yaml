@@ -53,8 +53,8 @@ api:
     # The admin key, which is allowed to create and list applications: {name, key}. While one key replaces another, the value can
     # contain both, separated by a comma. Empty: applications can be neither created nor listed.
     adminKeySecretRef: {}
-    # The key that signs the tokens of users: {name, key}. Empty: the chart creates a random one. `helm template` and tools that use
-    # it (Argo CD) would replace it with every deployment, so set this for them.
+    # The key that signs the tokens of users: {name, key}. Empty: the chart creates a random one, which stays after
+    # `helm uninstall`. `helm template` and tools that use it (Argo CD) would replace it with every deployment, so set this for them.
     signingKeySecretRef: {}
   # Per application and per client address. Bursts can be twice as large.
   rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50}

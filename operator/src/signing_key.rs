@@ -1,6 +1,7 @@
 //! The key that signs the tokens of users. If the specification names no Secret with it, the operator creates one.
 //!
-//! That Secret is not a child like the others: it is never written again, because a new key would make all tokens invalid.
+//! That Secret is not a child like the others: a new key would make all tokens invalid. So it is never written again, and it has
+//! no owner: like the data, it stays when the ChatSystem is deleted, and the next one with this name uses it.
 
 use crate::build::system_labels;
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey};
@@ -9,7 +10,7 @@ use chat::clock;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::PostParams;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 use std::collections::BTreeMap;
 
 const KEY: &str = "key";
@@ -61,7 +62,6 @@ pub async fn create(client: &Client, resource: &ChatSystem) -> Result<(), kube::
         metadata: ObjectMeta {
             name: Some(secret_name(resource)),
             labels: Some(labels.into()),
-            owner_references: resource.controller_owner_ref(&()).map(|owner| vec![owner]),
             ..ObjectMeta::default()
         },
         string_data: Some([(KEY.to_owned(), key)].into()),

@@ -196,6 +196,8 @@ impl System {
 
     /// Deletes the whole system except its servers, and creates it again with the same specification.
     pub async fn recreate(&self) {
+        let signing_key = || self.secret_value("acme-signing-key", "key");
+        let before = signing_key();
         match self.installer {
             Installer::Chart => {
                 let values = self.helm(&["get", "values", "acme", "--output=json"]);
@@ -226,6 +228,7 @@ impl System {
             }
         }
         self.wait_until_ready().await;
+        assert!(signing_key() == before, "the signing key has changed");
     }
 
     fn assert_no_children(&self) {

@@ -112,7 +112,8 @@ pub struct Auth {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub admin_key_secret_ref: Option<SecretKey>,
     /// The key that signs the tokens of users: 32 to 255 printable ASCII characters, or two keys separated by a
-    /// comma, of which the first signs. Absent: the operator creates the Secret NAME-signing-key.
+    /// comma, of which the first signs. Absent: the operator creates the Secret NAME-signing-key, which stays when
+    /// the ChatSystem is deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signing_key_secret_ref: Option<SecretKey>,
 }

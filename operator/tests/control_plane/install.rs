@@ -4,8 +4,8 @@ use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
 use crate::namespace::TestNamespace;
-use crate::state::{delete_system, state};
-use k8s_openapi::api::core::v1::Service;
+use crate::state::{delete_system, state, wait_for_state};
+use k8s_openapi::api::core::v1::{Secret, Service};
 use k8s_openapi::api::networking::v1::Ingress;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
@@ -318,18 +318,37 @@ fn a_paused_system_is_only_scaled() {
 }
 
 #[test]
-fn a_deleted_system_can_be_installed_again() {
+fn a_deleted_system_can_be_installed_again_and_keeps_its_signing_key() {
     in_a_namespace(async |namespace| {
         let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
         let _operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
         let before = state(&namespace).await;
+        let secrets = namespace.api::<Secret>();
+        let signing_key = secrets.get("acme-signing-key").await.unwrap();
         let uid = namespace.system().await.uid();
         delete_system(&namespace).await;
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
         assert_ne!(namespace.system().await.uid(), uid);
         assert_eq!(state(&namespace).await, before);
+
+        // Children without an owner, as after a restore, are taken over.
+        let (systems, orphan) = (namespace.systems(), DeleteParams::orphan());
+        systems.delete("acme", &orphan).await.unwrap();
+        eventually("the system is deleted", async || {
+            systems
+                .get_opt("acme")
+                .await
+                .unwrap()
+                .is_none()
+                .then_some(())
+        })
+        .await;
+        namespace.install(|_| ()).await;
+        namespace.wait_until_ready().await;
+        wait_for_state(&namespace, &before, |state| state, "after the restore").await;
+        assert_eq!(secrets.get("acme-signing-key").await.unwrap(), signing_key);
     });
 }
