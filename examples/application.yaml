@@ -1,4 +1,4 @@
-# An application in the ChatSystem acme. The Secret billing-credentials gets the keys `token` and `key`, which its clients need.
+# An application in the ChatSystem acme. The Secret billing-credentials gets `url`, `token` and `key`, which its clients need.
 apiVersion: chatsystem.io/v1alpha1
 kind: ChatApplication
 metadata: {name: billing}

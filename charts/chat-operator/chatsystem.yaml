@@ -7333,8 +7333,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          An application in a ChatSystem. The Secret NAME-credentials contains its token
-          and its key.
+          An application in a ChatSystem. The Secret NAME-credentials contains its URL,
+          its token and its key.
         properties:
           spec:
             description: Desired state of the application.
@@ -7349,7 +7349,7 @@ spec:
                   rule: self == oldSelf
               deletionPolicy:
                 default: Retain
-                description: "What happens to the application when this resource is deleted. Retain: it stays, with all data. Delete: it is deleted with all data."
+                description: "What happens to the application when this resource is deleted. Retain: it stays with all data, and a resource with the same namespace and name takes it over. Delete: it is deleted with all data."
                 enum:
                 - Retain
                 - Delete
@@ -7380,6 +7380,23 @@ spec:
             description: Observed state.
             nullable: true
             properties:
+              application:
+                description: The application of this resource. Absent until it was created or found.
+                nullable: true
+                properties:
+                  generation:
+                    description: >-
+                      1 for the first application with this namespace and name, and one more after
+                      each that was deleted.
+                    format: int32
+                    type: integer
+                  tokenChecksum:
+                    description: Checksum of its token.
+                    type: string
+                required:
+                - generation
+                - tokenChecksum
+                type: object
               conditions:
                 description: Ready.
                 items:

@@ -1,33 +1,29 @@
 //! Reconciles one ChatApplication, from top to bottom: observe, build, apply, status. The operator creates the application
 //! in its ChatSystem, through the HTTP API, and writes the token and a key into a Secret.
 //!
-//! A reconcile can be interrupted anywhere and repeated by another process, because the API finds the application again by its
-//! idempotency key. An application's key that never reached the Secret is revoked when another one needs its place.
+//! A reconcile can be interrupted anywhere and repeated by another process, because the application follows from the namespace
+//! and the name of the resource (`identity`). A key that never reached the Secret is revoked when another one needs its place.
 
 mod access;
 mod chat_api;
 pub mod controller;
 mod credentials;
+mod identity;
+mod write;
 
 pub use credentials::{ROTATE_KEY, secret_name};
 
-use crate::crd::{ChatApplication, DeletionPolicy};
+use crate::build::checksum;
+use crate::crd::{ApplicationIdentity, ChatApplication, ChatSystem, DeletionPolicy};
 use crate::observe::Guarded;
-use crate::reconcile::now;
-use crate::status::{Failure, StatusWriter, SystemEvent, application_status, events};
-use chat_api::{API_UNAVAILABLE, ChatApi, ChatApiError};
-use credentials::{Credentials, is_rotation_due, replaced_key};
+use crate::status::{Failure, StatusWriter, SystemEvent};
+use chat_api::{ChatApi, ChatApiError};
+use credentials::Credentials;
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::PostParams;
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, ResourceExt};
-use serde_json::json;
 
-/// The annotation with the idempotency key of the application: the uid of the resource for which it was created. A resource
-/// that is restored from a backup has another uid, but still this annotation.
-pub const IDEMPOTENCY_KEY: &str = "chatsystem.io/idempotency-key";
-/// Keeps the resource until the operator has deleted its application.
-const FINALIZER: &str = "chatsystem.io/application";
 const SYSTEM_NOT_FOUND: &str = "SystemNotFound";
 
 /// What the reconciles of all applications share.
@@ -36,6 +32,7 @@ pub struct Context {
     /// For requests to pods.
     http: reqwest::Client,
     systems: Store<Guarded>,
+    applications: Store<controller::GuardedApplication>,
     status_writer: StatusWriter,
 }
 
@@ -50,6 +47,8 @@ enum StepError {
 impl Context {
     /// Reconciles an application. Returns whether everything is as specified.
     pub async fn reconcile(&self, resource: &ChatApplication) -> Result<bool, kube::Error> {
+        // Each write updates this copy, because the next one needs its resourceVersion.
+        let resource = &mut resource.clone();
         let is_deleted = resource.metadata.deletion_timestamp.is_some();
         let result = match is_deleted {
             true => self.delete(resource).await,
@@ -62,92 +61,99 @@ impl Context {
             Err(StepError::Failure(failure)) => Some(failure),
             Err(StepError::Temporary(error)) => return Err(error),
         };
-        self.write_status(resource, failure.as_ref()).await?;
+        self.write_conditions(resource, failure.as_ref()).await?;
         Ok(failure.is_none())
     }
 
     /// Creates what is missing, sets the quota, and replaces the key if this is requested or the key is not valid.
-    async fn apply(&self, resource: &ChatApplication) -> Result<(), StepError> {
-        // Before the application exists, so that it cannot be forgotten.
-        let needs_finalizer = resource.spec.deletion_policy == DeletionPolicy::Delete;
-        self.write_metadata(resource, needs_finalizer).await?;
+    async fn apply(&self, resource: &mut ChatApplication) -> Result<(), StepError> {
+        self.write_finalizer(resource, needs_finalizer(resource))
+            .await?;
 
         // Observe.
+        let system = self.system(resource)?;
         let secret = self.read_secret(resource).await?;
-        let current = secret.as_ref().and_then(credentials::read);
-        let is_due = |secret: &Secret| is_rotation_due(resource, secret);
-        let is_replaced = secret.as_ref().is_some_and(is_due);
-        let kept = current.as_ref().filter(|_| !is_replaced);
-        let api = match self.chat_api(resource).await {
-            // A key stays valid while the API restarts or hibernates. The next reconcile checks it.
-            Err(StepError::Failure(failure))
-                if failure.reason == API_UNAVAILABLE && kept.is_some() =>
-            {
-                return Ok(());
-            }
-            api => api?,
-        };
-        let quota = match kept {
-            Some(Credentials { token, key }) => match api.quota(token, key).await {
-                Ok(quota) => quota,
-                // The same while it does not answer.
-                Err(_) => return Ok(()),
-            },
-            None => None,
-        };
-        if quota == Some(resource.spec.quota) {
-            return Ok(());
-        }
-
-        // This asks the API for the token, and does not read it from the Secret. Whoever can change the Secret could put the token
-        // of another application there, and would get a key of that application or change its quota.
-        let application = create_application(&api, resource).await?.ok_or_else(|| {
-            let message = "the application was deleted: delete this ChatApplication, and create it again for a new one";
-            Failure::new("ApplicationDeleted", message)
-        })?;
-        api.set_quota(&application, resource.spec.quota).await?;
-        if quota.is_some() {
-            // It was read with the key in the Secret, so that one is valid.
-            return Ok(());
-        }
-        let key = match application.api_key {
-            Some(key) => key,
-            None => add_key(&api, &application.token, current.as_ref()).await?,
+        let secret = secret.as_ref();
+        let credentials = match secret.and_then(|secret| credentials::kept(resource, secret)) {
+            Some(kept) if self.is_current(resource, &system, &kept).await? => kept,
+            _ => self.apply_application(resource, &system, secret).await?,
         };
 
         // Build.
-        let is_new = secret.is_none();
-        let token = application.token;
-        let secret = credentials::build(resource, secret, Credentials { token, key });
+        let desired = credentials::build(resource, &system, secret.cloned(), credentials);
 
-        // Apply. Both requests fail if another operator has written the Secret meanwhile. The next reconcile then finds its key.
-        let secrets = self.secrets(resource);
-        let params = PostParams::default();
-        match is_new {
-            true => secrets.create(&params, &secret).await?,
-            false => {
-                let name = secret_name(resource);
-                secrets.replace(&name, &params, &secret).await?
-            }
+        // Apply.
+        self.write_secret(resource, secret, &desired, PostParams::default())
+            .await
+    }
+
+    /// Whether this is a valid key of the resource's application, and the application has the specified quota. True while the API
+    /// does not answer, because a key stays valid while the API restarts or hibernates.
+    async fn is_current(
+        &self,
+        resource: &ChatApplication,
+        system: &ChatSystem,
+        Credentials { token, key }: &Credentials,
+    ) -> Result<bool, StepError> {
+        if known_identity(resource).is_none_or(|known| known.token_checksum != checksum(token)) {
+            return Ok(false);
+        }
+        let Some(url) = self.api_url(system).await? else {
+            return Ok(true);
         };
-        let (namespace, name) = (namespace(resource), resource.name_any());
-        tracing::info!(namespace, name, "wrote a new key of the application");
-        Ok(())
+        let quota = chat_api::read_quota(&self.http, &url, token, key).await;
+        Ok(quota.is_err() || quota.is_ok_and(|quota| quota == Some(resource.spec.quota)))
+    }
+
+    /// Finds or creates the application, and sets its quota. Returns the key in the Secret if that is valid and is not to be
+    /// replaced, otherwise a new key.
+    async fn apply_application(
+        &self,
+        resource: &mut ChatApplication,
+        system: &ChatSystem,
+        secret: Option<&Secret>,
+    ) -> Result<Credentials, StepError> {
+        let api = self.chat_api(system).await?;
+        let (application, identity) = identity::find(&api, resource).await??;
+        let event = identity::event(resource, &application);
+        self.write_identity(resource, identity, event).await?;
+        // Before a client gets a key, so that no data is stored that a deletion would miss.
+        self.write_finalizer(resource, needs_finalizer(resource))
+            .await?;
+        api.set_quota(&application, resource.spec.quota).await?;
+
+        // The token in the Secret is not trusted: it could be that of another application.
+        let token = application.token;
+        if let Some(key) = application.api_key {
+            return Ok(Credentials { token, key });
+        }
+        let kept = secret.and_then(|secret| credentials::kept(resource, secret));
+        if let Some(kept) = kept.filter(|kept| kept.token == token)
+            && api.accepts(&token, &kept.key).await?
+        {
+            return Ok(kept);
+        }
+
+        // If the API server refuses the Secret, each attempt would otherwise add a key and revoke another one.
+        let placeholder = Credentials {
+            token: token.clone(),
+            key: "dry-run".to_owned(),
+        };
+        let trial = credentials::build(resource, system, secret.cloned(), placeholder);
+        let dry_run = PostParams {
+            dry_run: true,
+            ..PostParams::default()
+        };
+        self.write_secret(resource, secret, &trial, dry_run).await?;
+        let current = secret.and_then(credentials::read);
+        let key = add_key(&api, &token, current.as_ref()).await?;
+        Ok(Credentials { token, key })
     }
 
     /// Deletes the application if `deletionPolicy` is `Delete`. Then removes the finalizer, so that the resource is deleted.
-    async fn delete(&self, resource: &ChatApplication) -> Result<(), StepError> {
-        if !has_finalizer(resource) {
-            return Ok(());
-        }
-        if resource.spec.deletion_policy == DeletionPolicy::Delete {
-            match self.chat_api(resource).await {
-                Ok(api) => {
-                    // A create with the same idempotency key returns the existing application, or creates an empty one.
-                    if let Some(application) = create_application(&api, resource).await? {
-                        api.delete_application(&application.token).await?;
-                    }
-                }
+    async fn delete(&self, resource: &mut ChatApplication) -> Result<(), StepError> {
+        if write::has_finalizer(resource) && needs_finalizer(resource) {
+            match self.delete_application(resource).await {
                 // Waiting would block the deletion of the namespace.
                 Err(StepError::Failure(failure)) if failure.reason == SYSTEM_NOT_FOUND => {
                     let event = SystemEvent {
@@ -159,22 +165,33 @@ impl Context {
                     tracing::warn!(namespace, name, "{}", event.note);
                     self.status_writer.publish_event(resource, event).await;
                 }
-                Err(error) => return Err(error),
+                Err(StepError::Failure(Failure { reason, message })) => {
+                    let message = format!(
+                        "cannot delete the application: {message}. To keep it and delete only this resource, set \
+                         spec.deletionPolicy to Retain"
+                    );
+                    return Err(Failure { reason, message }.into());
+                }
+                deleted => deleted?,
             }
         }
-        self.write_metadata(resource, false).await
+        self.write_finalizer(resource, false).await
     }
 
-    /// Reads the Secret of the application. Fails if it belongs to someone else.
+    async fn delete_application(&self, resource: &ChatApplication) -> Result<(), StepError> {
+        let api = self.chat_api(&self.system(resource)?).await?;
+        if let Ok((application, _)) = identity::find(&api, resource).await? {
+            api.delete_application(&application.token).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the Secret of the application. Fails if it belongs to something else.
     async fn read_secret(&self, resource: &ChatApplication) -> Result<Option<Secret>, StepError> {
         let name = secret_name(resource);
         let secret = self.secrets(resource).get_opt(&name).await?;
-        let uid = resource.uid().unwrap_or_default();
-        let is_owned = |secret: &Secret| {
-            let mut owners = secret.owner_references().iter();
-            owners.any(|owner| owner.uid == uid)
-        };
-        if secret.as_ref().is_none_or(is_owned) {
+        let is_own = |secret| credentials::belongs_to(secret, resource);
+        if secret.as_ref().is_none_or(is_own) {
             return Ok(secret);
         }
         let message = format!(
@@ -184,86 +201,20 @@ impl Context {
         Err(Failure::new("NameTaken", message).into())
     }
 
-    /// Writes the idempotency key, and adds or removes the finalizer, unless this was done before.
-    async fn write_metadata(
-        &self,
-        resource: &ChatApplication,
-        needs_finalizer: bool,
-    ) -> Result<(), StepError> {
-        let key = idempotency_key(resource);
-        let has_key = resource.annotations().get(IDEMPOTENCY_KEY) == Some(&key);
-        if has_key && has_finalizer(resource) == needs_finalizer {
-            return Ok(());
-        }
-        let others = resource.finalizers().iter().map(String::as_str);
-        let finalizers: Vec<_> = others
-            .filter(|name| *name != FINALIZER)
-            .chain(needs_finalizer.then_some(FINALIZER))
-            .collect();
-        let patch = Patch::Merge(json!({ "metadata": {
-            "annotations": { IDEMPOTENCY_KEY: key },
-            "finalizers": finalizers,
-            // A concurrent change of the list is a conflict. The next reconcile tries again.
-            "resourceVersion": resource.resource_version(),
-        } }));
-        let (name, params) = (resource.name_any(), PatchParams::default());
-        let applications = self.applications(resource);
-        applications.patch(&name, &params, &patch).await?;
-        Ok(())
-    }
-
-    /// Writes the status if it has changed, and publishes the Events for the change.
-    async fn write_status(
-        &self,
-        resource: &ChatApplication,
-        failure: Option<&Failure>,
-    ) -> Result<(), kube::Error> {
-        let status = application_status(resource, failure, now());
-        if resource.status.as_ref() == Some(&status) {
-            return Ok(());
-        }
-        let patch = Patch::Merge(json!({ "status": status }));
-        let written = self
-            .applications(resource)
-            .patch_status(&resource.name_any(), &PatchParams::default(), &patch)
-            .await;
-        match written {
-            // It was deleted in the meantime.
-            Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
-            written => written?,
-        };
-        let before = resource.status.as_ref();
-        let before = before.map_or(&[][..], |status| &status.conditions);
-        for event in events(before, &status.conditions) {
-            self.status_writer.publish_event(resource, event).await;
-        }
-        Ok(())
-    }
-
-    fn applications(&self, resource: &ChatApplication) -> Api<ChatApplication> {
-        Api::namespaced(self.client.clone(), &namespace(resource))
-    }
-
-    fn secrets(&self, resource: &ChatApplication) -> Api<Secret> {
+    /// The Secrets in the namespace of a resource.
+    fn secrets(&self, resource: &impl ResourceExt) -> Api<Secret> {
         Api::namespaced(self.client.clone(), &namespace(resource))
     }
 }
 
-/// Creates the application of this resource, or finds it. `None` if it was deleted.
-///
-/// The API refuses the same idempotency key with another name, so the application has the name of the resource, which never
-/// changes.
-async fn create_application(
-    api: &ChatApi,
-    resource: &ChatApplication,
-) -> Result<Option<chat_api::Application>, ChatApiError> {
-    api.create_application(&resource.name_any(), &idempotency_key(resource))
-        .await
+/// The application that the resource has. `None` until the operator has created or found one.
+fn known_identity(resource: &ChatApplication) -> Option<&ApplicationIdentity> {
+    resource.status.as_ref()?.application.as_ref()
 }
 
-fn idempotency_key(resource: &ChatApplication) -> String {
-    let restored = resource.annotations().get(IDEMPOTENCY_KEY).cloned();
-    restored.or_else(|| resource.uid()).unwrap_or_default()
+/// Whether there is an application to delete with the resource.
+fn needs_finalizer(resource: &ChatApplication) -> bool {
+    resource.spec.deletion_policy == DeletionPolicy::Delete && known_identity(resource).is_some()
 }
 
 /// Adds a key. `current` stays valid, so that clients can change from one to the other. An application can have two keys, so
@@ -276,7 +227,7 @@ async fn add_key(
     if let Some(key) = api.add_key(token).await? {
         return Ok(key);
     }
-    if let Some(replaced) = replaced_key(&api.keys(token).await?, current) {
+    if let Some(replaced) = credentials::replaced_key(&api.keys(token).await?, current) {
         api.revoke_key(token, &replaced.id).await?;
     }
     api.add_key(token).await?.ok_or_else(|| {
@@ -285,13 +236,8 @@ async fn add_key(
     })
 }
 
-fn namespace(resource: &ChatApplication) -> String {
+fn namespace(resource: &impl ResourceExt) -> String {
     resource.namespace().unwrap_or_default()
-}
-
-fn has_finalizer(resource: &ChatApplication) -> bool {
-    let finalizers = resource.finalizers();
-    finalizers.iter().any(|name| name == FINALIZER)
 }
 
 impl From<Failure> for StepError {

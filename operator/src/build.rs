@@ -26,6 +26,7 @@ pub use meta::{
     system_labels, system_objects_selector,
 };
 pub use pod::{ADMIN_PORT, API_PORT_NAME};
+pub use service::service_url;
 
 use crate::validate::System;
 use k8s_openapi::api::apps::v1::Deployment;

@@ -24,7 +24,8 @@ mod workers;
 
 pub use api::{Api, ApiAutoscaling, Auth, AuthMode, RateLimit};
 pub use application::{
-    ChatApplication, ChatApplicationSpec, ChatApplicationStatus, DeletionPolicy, Quota,
+    ApplicationIdentity, ChatApplication, ChatApplicationSpec, ChatApplicationStatus,
+    DeletionPolicy, Quota,
 };
 pub use backends::{
     Elasticsearch, Mysql, Numbering, NumberingMode, Rabbitmq, Redis, SecretKey, Tls, TlsMode,

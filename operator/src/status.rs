@@ -128,7 +128,7 @@ pub fn compute(
     ChatSystemStatus {
         observed_generation: resource.metadata.generation,
         version: common_version(observed).or_else(|| before.version.clone()),
-        url: url(resource),
+        url: external_url(resource),
         backlog: backlog.filter(|_| !workers.is_empty()).map(round_down),
         worker_replicas: (!workers.is_empty())
             .then(|| workers.iter().map(|workers| workers.replicas).sum()),
@@ -245,7 +245,8 @@ fn common_version(observed: &Observation) -> Option<String> {
         .then(|| first.clone())
 }
 
-fn url(resource: &ChatSystem) -> Option<String> {
+/// The URL of the API outside the cluster. `None` if it is not exposed.
+pub fn external_url(resource: &ChatSystem) -> Option<String> {
     let exposure = &resource.spec.exposure;
     let host = exposure.host.as_ref()?;
     let is_encrypted = match exposure.type_ {

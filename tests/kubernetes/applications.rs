@@ -33,3 +33,25 @@ async fn a_key_in_a_secret_is_replaced_without_an_interruption() {
         client.post(&chats, json!({})).await.expect(201);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the cluster of `make e2e-long`"]
+async fn a_resource_that_is_applied_again_keeps_its_application_unless_that_was_deleted() {
+    let system = System::installed().await;
+    let apply_and_delete = |deletion_policy: &str| {
+        system.apply(&json!({
+            "apiVersion": "chatsystem.io/v1alpha1",
+            "kind": "ChatApplication",
+            "metadata": { "name": "shop" },
+            "spec": { "chatSystemName": "acme", "deletionPolicy": deletion_policy },
+        }));
+        let resource = "chatapplication/shop";
+        system.kubectl(&["wait", resource, "--for=condition=Ready", "--timeout=2m"]);
+        let token = system.secret_value("shop-credentials", "token");
+        system.kubectl(&["delete", resource, "--timeout=2m"]);
+        token
+    };
+    let [retained, deleted, new] = ["Retain", "Delete", "Delete"].map(apply_and_delete);
+    assert_eq!(retained, deleted);
+    assert_ne!(deleted, new);
+}

@@ -45,13 +45,13 @@
   resources: [podmonitors]
   verbs: [get, list, create, patch, delete]
 # The operator reads the Secrets that a ChatSystem refers to, and never lists Secrets. It updates those with the keys of
-# ChatApplications.
+# ChatApplications. It deletes none, but OwnerReferencesPermissionEnforcement requires delete to set the owner of a restored one.
 - apiGroups: [""]
   resources: [secrets]
   {{- with .Values.rbac.secretNames }}
   resourceNames: {{ toJson . }}
   {{- end }}
-  verbs: [get, update]
+  verbs: [get, update, delete]
 # It creates these, and the one with the key for users' tokens, unless the ChatSystem refers to one.
 - apiGroups: [""]
   resources: [secrets]

@@ -1,29 +1,41 @@
-//! Finds what is needed to use the API of a ChatSystem: the address of a pod, and the admin key.
+//! Finds the ChatSystem of an application, and what is needed to use its API: the address of a pod, and the admin key.
 
 use super::chat_api::{API_UNAVAILABLE, ChatApi};
 use super::{Context, SYSTEM_NOT_FOUND, StepError, namespace};
-use crate::crd::ChatApplication;
+use crate::crd::{ChatApplication, ChatSystem};
 use crate::observe::api_pod::api_url;
 use crate::status::Failure;
 use kube::runtime::reflector::ObjectRef;
+use kube::{Resource, ResourceExt};
 
 impl Context {
-    /// The access to the API of the ChatSystem, with its admin key.
-    pub(super) async fn chat_api(&self, resource: &ChatApplication) -> Result<ChatApi, StepError> {
-        let namespace = namespace(resource);
+    /// The ChatSystem of an application. One that is being deleted counts as deleted.
+    pub(super) fn system(&self, resource: &ChatApplication) -> Result<ChatSystem, Failure> {
         let name = &resource.spec.chat_system_name;
-        let system = self.systems.get(&ObjectRef::new(name).within(&namespace));
-        let Some(system) = system else {
+        let reference = ObjectRef::new(name).within(&namespace(resource));
+        let system = self.systems.get(&reference);
+        let system = system.filter(|system| system.meta().deletion_timestamp.is_none());
+        let system = system.ok_or_else(|| {
             let message = format!("the ChatSystem {name} does not exist in this namespace");
-            return Err(Failure::new(SYSTEM_NOT_FOUND, message).into());
-        };
-        let system = system.0.as_ref().map_err(|invalid| {
+            Failure::new(SYSTEM_NOT_FOUND, message)
+        })?;
+        system.0.clone().map_err(|invalid| {
             let message = format!("the operator cannot parse the ChatSystem {name}: {invalid}");
             Failure::new("SystemUnreadable", message)
-        })?;
+        })
+    }
+
+    /// The URL of the API on one of its pods. `None` if no pod is ready.
+    pub(super) async fn api_url(&self, system: &ChatSystem) -> Result<Option<String>, kube::Error> {
+        api_url(&self.client, &namespace(system), &system.name_any()).await
+    }
+
+    /// The access to the API of a ChatSystem, with its admin key.
+    pub(super) async fn chat_api(&self, system: &ChatSystem) -> Result<ChatApi, StepError> {
+        let name = system.name_any();
         let admin_key = match &system.spec.api.auth.admin_key_secret_ref {
             Some(reference) => {
-                let secret = self.secrets(resource).get_opt(&reference.name).await?;
+                let secret = self.secrets(system).get_opt(&reference.name).await?;
                 let data = secret.and_then(|secret| secret.data);
                 data.and_then(|mut data| data.remove(&reference.key))
             }
@@ -36,8 +48,7 @@ impl Context {
             );
             Failure::new("AdminKeyMissing", message)
         })?;
-        let url = api_url(&self.client, &namespace, name).await?;
-        let url = url.ok_or_else(|| {
+        let url = self.api_url(system).await?.ok_or_else(|| {
             let message = format!("no pod of the API of the ChatSystem {name} is ready");
             Failure::new(API_UNAVAILABLE, message)
         })?;

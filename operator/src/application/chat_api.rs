@@ -1,6 +1,5 @@
 //! Requests to the HTTP API of a ChatSystem, which creates applications and their keys.
 
-use super::IDEMPOTENCY_KEY;
 use crate::crd::Quota;
 use crate::observe::{describe, read_body};
 use crate::status::Failure;
@@ -13,6 +12,8 @@ use std::time::Duration;
 /// The reason if no pod of the API answers.
 pub(super) const API_UNAVAILABLE: &str = "ApiUnavailable";
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// After this time, even the lowest rate limit allows another request.
+const RATE_LIMIT_DELAY: Duration = Duration::from_secs(1);
 /// An application lists its active keys and those that ended in the last 30 days, which need far less.
 const MAX_BYTES: usize = 1 << 20;
 
@@ -85,23 +86,10 @@ impl ChatApi {
         self.delete(&format!("/{token}")).await
     }
 
-    /// The quota of an application, read with its own key. `None` if the API refuses this key, or the application was deleted.
-    pub(super) async fn quota(
-        &self,
-        token: &str,
-        key: &str,
-    ) -> Result<Option<Quota>, ChatApiError> {
-        let url = format!("{}/api/v1/applications/{token}", self.url);
-        match send(self.http.get(url).bearer_auth(key)).await {
-            Err(ChatApiError::Refused {
-                status: StatusCode::UNAUTHORIZED,
-                ..
-            }) => Ok(None),
-            shown => {
-                let application: Application = parse(&shown?)?;
-                Ok(Some(application.quota))
-            }
-        }
+    /// Whether this is a valid key of the application.
+    pub(super) async fn accepts(&self, token: &str, key: &str) -> Result<bool, ChatApiError> {
+        let quota = read_quota(&self.http, &self.url, token, key).await?;
+        Ok(quota.is_some())
     }
 
     /// Sets the quota of an application, unless it has this one.
@@ -157,6 +145,26 @@ impl ChatApi {
     }
 }
 
+/// The quota of an application, read with its own key. `None` if the API refuses this key, or the application was deleted.
+pub(super) async fn read_quota(
+    http: &Client,
+    url: &str,
+    token: &str,
+    key: &str,
+) -> Result<Option<Quota>, ChatApiError> {
+    let url = format!("{url}/api/v1/applications/{token}");
+    match send(http.get(url).bearer_auth(key)).await {
+        Err(ChatApiError::Refused {
+            status: StatusCode::UNAUTHORIZED,
+            ..
+        }) => Ok(None),
+        shown => {
+            let application: Application = parse(&shown?)?;
+            Ok(Some(application.quota))
+        }
+    }
+}
+
 impl From<ChatApiError> for Failure {
     fn from(error: ChatApiError) -> Self {
         let (reason, message) = match error {
@@ -172,16 +180,6 @@ impl From<ChatApiError> for Failure {
                 "the API of the ChatSystem does not accept the admin key; its pods may still have the previous one"
                     .to_owned(),
             ),
-            ChatApiError::Refused {
-                status: StatusCode::UNPROCESSABLE_ENTITY,
-                ..
-            } => (
-                "IdempotencyKeyTaken",
-                format!(
-                    "the annotation {IDEMPOTENCY_KEY} belongs to an application with another name: remove it to create \
-                     a new application"
-                ),
-            ),
             ChatApiError::Refused { status, detail } => (
                 "ApiRefused",
                 format!("the API of the ChatSystem answers with status {status}: {detail}"),
@@ -195,7 +193,23 @@ impl From<ChatApiError> for Failure {
 }
 
 /// Sends a request. Returns the body of the response if the API has carried it out.
+///
+/// Finding an application can take more requests than the rate limit allows at once, so a request over the limit is repeated once.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, ChatApiError> {
+    // There is no copy of an invalid request.
+    let repetition = request.try_clone();
+    match (send_once(request).await, repetition) {
+        (Err(ChatApiError::Refused { status, .. }), Some(repetition))
+            if status == StatusCode::TOO_MANY_REQUESTS =>
+        {
+            tokio::time::sleep(RATE_LIMIT_DELAY).await;
+            send_once(repetition).await
+        }
+        (result, _) => result,
+    }
+}
+
+async fn send_once(request: RequestBuilder) -> Result<Vec<u8>, ChatApiError> {
     let unavailable = |error| ChatApiError::Unavailable(describe(error));
     let response = request.timeout(TIMEOUT).send().await.map_err(unavailable)?;
     let status = response.status();

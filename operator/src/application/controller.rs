@@ -1,4 +1,7 @@
-//! Decides when ChatApplications are reconciled: after a change, every five minutes, and more often after a failure.
+//! Decides when ChatApplications are reconciled: after a change, and every ten seconds.
+//!
+//! Most of what an application depends on cannot be watched: the operator may read Secrets only by name, and the API does not
+//! report a revoked key. So each reconcile checks all of it, including the ChatSystem, and writes only what differs.
 
 use super::Context;
 use crate::controller::{DEBOUNCE, MAX_CONCURRENT, report_unreadable, watch};
@@ -17,14 +20,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The time between two reconciles if nothing changes. They notice a key that was revoked, and a Secret that was changed or
-/// deleted, which the operator may not watch.
-const RESYNC: Duration = Duration::from_secs(300);
-/// The time until the next attempt after a failure. Often the ChatSystem is not ready yet.
-const RETRY_DELAY: Duration = Duration::from_secs(15);
+/// The time between two reconciles if nothing changes, and after a failure.
+const PERIOD: Duration = Duration::from_secs(10);
+/// How many applications that are ready are reconciled in one `PERIOD`. More take longer, which limits the load on the API server.
+const READY_PER_PERIOD: u32 = 100;
+/// The time until the next attempt if an object has changed since it was read.
+const CONFLICT_DELAY: Duration = Duration::from_secs(1);
 
 /// A ChatApplication, or the error if the stored resource cannot be parsed.
-type GuardedApplication = DeserializeGuard<ChatApplication>;
+pub(super) type GuardedApplication = DeserializeGuard<ChatApplication>;
 
 /// Runs a controller for the applications of one namespace, or of all if `namespace` is `None`. After `stop` is cancelled, the
 /// future waits for the running reconciles and ends.
@@ -43,6 +47,7 @@ pub fn start(
         client: client.clone(),
         http,
         systems,
+        applications: applications.clone(),
         status_writer: StatusWriter::new(client.clone()),
     });
     let config = Config::default()
@@ -72,14 +77,34 @@ async fn reconcile(context: &Context, application: &GuardedApplication) -> Actio
         }
     };
     match context.reconcile(application).await {
-        Ok(true) => Action::requeue(RESYNC),
-        Ok(false) => Action::requeue(RETRY_DELAY),
+        Ok(true) => Action::requeue(resync_delay(context.applications.len())),
+        Ok(false) => Action::requeue(PERIOD),
+        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {
+            Action::requeue(CONFLICT_DELAY)
+        }
         Err(error) => {
             metrics::count_error(&error);
             let namespace = application.namespace().unwrap_or_default();
             let name = application.name_any();
             tracing::warn!(namespace, name, %error, "cannot reconcile the ChatApplication; trying again");
-            Action::requeue(RETRY_DELAY)
+            Action::requeue(PERIOD)
         }
+    }
+}
+
+/// The time until an application that is ready is reconciled again, if there are this many.
+fn resync_delay(applications: usize) -> Duration {
+    let applications = u32::try_from(applications).unwrap_or(u32::MAX);
+    PERIOD.max(PERIOD / READY_PER_PERIOD * applications)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn at_most_ten_ready_applications_are_reconciled_per_second() {
+        let seconds = [1, 100, 1_000].map(|count| resync_delay(count).as_secs());
+        assert_eq!(seconds, [10, 10, 100]);
     }
 }

@@ -1,18 +1,27 @@
-//! The Secret with the token and the key of an application.
+//! The Secret with the token and the key of an application, and the URLs of its API.
 
 use super::chat_api::Key;
-use crate::crd::ChatApplication;
+use super::namespace;
+use crate::build::service_url;
+use crate::crd::{ChatApplication, ChatSystem};
+use crate::status::external_url;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Resource, ResourceExt};
 
 /// A new value of this annotation on a ChatApplication replaces the key. The Secret has the value for which it was replaced
 /// last.
 pub const ROTATE_KEY: &str = "chatsystem.io/rotate-key";
 
+/// The annotation of the Secret with the namespace and the name of its ChatApplication. A restore keeps it, unlike the owner
+/// reference, which it removes or leaves with an old uid.
+const APPLICATION: &str = "chatsystem.io/application";
+
 const TOKEN: &str = "token";
 const KEY: &str = "key";
+const URL: &str = "url";
+const EXTERNAL_URL: &str = "externalUrl";
 
 /// What the Secret contains. Without `Debug`, so that it cannot be logged.
 #[derive(PartialEq, Eq)]
@@ -24,6 +33,17 @@ pub(super) struct Credentials {
 /// The name of the Secret.
 pub fn secret_name(resource: &ChatApplication) -> String {
     format!("{}-credentials", resource.name_any())
+}
+
+/// Whether the operator has written this Secret for a resource with this namespace and name, and nothing else controls it.
+pub(super) fn belongs_to(secret: &Secret, resource: &ChatApplication) -> bool {
+    let is_marked = secret.annotations().get(APPLICATION) == Some(&full_name(resource));
+    let mut owners = secret.owner_references().iter();
+    match owners.find(|owner| owner.controller == Some(true)) {
+        Some(owner) if Some(&owner.uid) == resource.metadata.uid.as_ref() => true,
+        Some(owner) => is_marked && has_name_of(owner, resource),
+        None => is_marked,
+    }
 }
 
 /// Reads the Secret. `None` if it does not contain what the operator has written, for example because someone has changed it.
@@ -40,8 +60,13 @@ pub(super) fn read(secret: &Secret) -> Option<Credentials> {
     })
 }
 
+/// Like `read`, but also `None` if the key is to be replaced.
+pub(super) fn kept(resource: &ChatApplication, secret: &Secret) -> Option<Credentials> {
+    read(secret).filter(|_| !is_rotation_due(resource, secret))
+}
+
 /// Whether the annotation asks for another key than the one in the Secret.
-pub(super) fn is_rotation_due(resource: &ChatApplication, secret: &Secret) -> bool {
+fn is_rotation_due(resource: &ChatApplication, secret: &Secret) -> bool {
     let requested = resource.annotations().get(ROTATE_KEY);
     requested.is_some() && requested != secret.annotations().get(ROTATE_KEY)
 }
@@ -49,26 +74,37 @@ pub(super) fn is_rotation_due(resource: &ChatApplication, secret: &Secret) -> bo
 /// Builds the Secret. Everything that others have added to the existing one stays.
 pub(super) fn build(
     resource: &ChatApplication,
+    system: &ChatSystem,
     existing: Option<Secret>,
     credentials: Credentials,
 ) -> Secret {
-    let new = || Secret {
-        metadata: ObjectMeta {
-            name: Some(secret_name(resource)),
-            owner_references: resource.controller_owner_ref(&()).map(|owner| vec![owner]),
-            ..ObjectMeta::default()
-        },
-        ..Secret::default()
-    };
-    let mut secret = existing.unwrap_or_else(new);
+    let mut secret = existing.unwrap_or_default();
+    secret.metadata.name = Some(secret_name(resource));
+    if let Some(own) = resource.controller_owner_ref(&())
+        && !secret.owner_references().contains(&own)
+    {
+        let owners = secret.owner_references_mut();
+        owners.retain(|owner| !has_name_of(owner, resource));
+        owners.push(own);
+    }
+    let annotations = secret.annotations_mut();
+    annotations.insert(APPLICATION.to_owned(), full_name(resource));
     if let Some(rotation) = resource.annotations().get(ROTATE_KEY) {
-        let annotations = secret.annotations_mut();
         annotations.insert(ROTATE_KEY.to_owned(), rotation.clone());
     }
     let Credentials { token, key } = credentials;
     let data = secret.data.get_or_insert_default();
-    data.insert(TOKEN.to_owned(), ByteString(token.into_bytes()));
-    data.insert(KEY.to_owned(), ByteString(key.into_bytes()));
+    for (name, value) in [
+        (TOKEN, Some(token)),
+        (KEY, Some(key)),
+        (URL, Some(service_url(system))),
+        (EXTERNAL_URL, external_url(system)),
+    ] {
+        match value {
+            Some(value) => data.insert(name.to_owned(), ByteString(value.into_bytes())),
+            None => data.remove(name),
+        };
+    }
     secret
 }
 
@@ -83,16 +119,33 @@ pub(super) fn replaced_key<'a>(keys: &'a [Key], current: Option<&Credentials>) -
     })
 }
 
+fn full_name(resource: &ChatApplication) -> String {
+    format!("{}/{}", namespace(resource), resource.name_any())
+}
+
+/// Whether the owner is this resource, or an earlier one with its name.
+fn has_name_of(owner: &OwnerReference, resource: &ChatApplication) -> bool {
+    owner.api_version == ChatApplication::api_version(&())
+        && owner.kind == ChatApplication::kind(&())
+        && owner.name == resource.name_any()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::json;
 
+    fn build(resource: &ChatApplication, existing: Option<Secret>, new: Credentials) -> Secret {
+        let sample = include_str!("../../../examples/ten-lines.yaml");
+        let system = crate::manifest::read(sample).unwrap().remove(0);
+        super::build(resource, &system, existing, new)
+    }
+
     fn resource(rotation: Option<&str>) -> ChatApplication {
         let resource = json!({
             "apiVersion": "chatsystem.io/v1alpha1",
             "kind": "ChatApplication",
-            "metadata": { "name": "billing", "uid": "1" },
+            "metadata": { "namespace": "chat", "name": "billing", "uid": "1" },
             "spec": { "chatSystemName": "acme" },
         });
         let mut resource: ChatApplication = serde_json::from_value(resource).unwrap();
@@ -130,18 +183,65 @@ mod tests {
         let mut secret = build(&resource(None), None, new_credentials("cs_a_secret"));
         let labels = secret.labels_mut();
         labels.insert("team".to_owned(), "billing".to_owned());
-        let url = ByteString(b"https://chat.example.com".to_vec());
+        let region = ByteString(b"north".to_vec());
         let data = secret.data.as_mut().unwrap();
-        data.insert("url".to_owned(), url.clone());
+        data.insert("region".to_owned(), region.clone());
         let changed = build(
             &resource(Some("1")),
             Some(secret),
             new_credentials("cs_b_secret"),
         );
         assert_eq!(changed.labels()["team"], "billing");
-        assert_eq!(changed.data.as_ref().unwrap()["url"], url);
+        assert_eq!(changed.data.as_ref().unwrap()["region"], region);
         assert!(read(&changed) == Some(new_credentials("cs_b_secret")));
         assert_eq!(changed.owner_references()[0].uid, "1");
+    }
+
+    #[test]
+    fn a_secret_belongs_only_to_the_namespace_and_name_for_which_it_was_written() {
+        let application = "ChatApplication";
+        for (annotation, controller, expected) in [
+            (None, Some((application, "billing", "1")), true),
+            // It was restored, without its owner reference or with the old one.
+            (Some("chat/billing"), None, true),
+            (
+                Some("chat/billing"),
+                Some((application, "billing", "0")),
+                true,
+            ),
+            (None, None, false),
+            (Some("other/billing"), None, false),
+            (
+                Some("other/billing"),
+                Some((application, "billing", "0")),
+                false,
+            ),
+            (Some("chat/shop"), None, false),
+            (
+                Some("chat/billing"),
+                Some((application, "shop", "0")),
+                false,
+            ),
+            (
+                Some("chat/billing"),
+                Some(("SealedSecret", "billing", "0")),
+                false,
+            ),
+        ] {
+            let annotations = annotation.map(|value| json!({ APPLICATION: value }));
+            let owners = controller.map(|(kind, name, uid)| {
+                json!([{ "apiVersion": "chatsystem.io/v1alpha1", "kind": kind, "name": name, "uid": uid, "controller": true }])
+            });
+            let metadata = json!({ "annotations": annotations, "ownerReferences": owners });
+            let secret: Secret = serde_json::from_value(json!({ "metadata": metadata })).unwrap();
+            let resource = resource(None);
+            assert_eq!(belongs_to(&secret, &resource), expected, "{metadata}");
+            if expected {
+                let adopted = build(&resource, Some(secret), new_credentials("cs_a_secret"));
+                let own = resource.controller_owner_ref(&()).unwrap();
+                assert_eq!(adopted.owner_references(), [own]);
+            }
+        }
     }
 
     #[test]

@@ -2,12 +2,21 @@
 
 use super::meta::{self, Component};
 use super::pod;
+use crate::crd::ChatSystem;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::ResourceExt;
 
 /// The port of the Service.
 pub(super) const PORT: i32 = 80;
+
+/// The URL of the API inside the cluster.
+pub fn service_url(system: &ChatSystem) -> String {
+    let name = Component::Api.object_name(&system.name_any());
+    let namespace = system.namespace().unwrap_or_default();
+    format!("http://{name}.{namespace}.svc")
+}
 
 pub(super) fn build(system: &System) -> Service {
     let mut metadata = meta::of_component(system, Component::Api);

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
     category = "chat",
     status = "ChatApplicationStatus",
     derive = "PartialEq",
-    doc = "An application in a ChatSystem. The Secret NAME-credentials contains its token and its key.",
+    doc = "An application in a ChatSystem. The Secret NAME-credentials contains its URL, its token and its key.",
     printcolumn(
         name = "System",
         type_ = "string",
@@ -49,7 +49,7 @@ pub struct ChatApplicationSpec {
     #[schemars(length(min = 1, max = 40))]
     #[x_kube(validation = Rule::new("self == oldSelf").message("chatSystemName is immutable: the application and its data would stay in the other ChatSystem"))]
     pub chat_system_name: String,
-    /// What happens to the application when this resource is deleted. Retain: it stays, with all data. Delete: it is deleted with all data.
+    /// What happens to the application when this resource is deleted. Retain: it stays with all data, and a resource with the same namespace and name takes it over. Delete: it is deleted with all data.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// The most that the application may store. A limit that is absent does not exist, even if it was set through the API.
@@ -84,8 +84,21 @@ pub struct ChatApplicationStatus {
     /// Generation of the specification that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// The application of this resource. Absent until it was created or found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<ApplicationIdentity>,
     /// Ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// The application of a resource.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct ApplicationIdentity {
+    /// 1 for the first application with this namespace and name, and one more after each that was deleted.
+    pub generation: i32,
+    /// Checksum of its token.
+    pub token_checksum: String,
 }

@@ -17,17 +17,19 @@ pub fn application_status(
         Some(failure) => failed("Ready", failure),
         None => {
             let message = format!(
-                "the Secret {} contains the token and the key",
+                "the Secret {} contains the URL, the token and the key",
                 secret_name(resource)
             );
             condition("Ready", "True", "KeyIssued", message)
         }
     };
     let before = resource.status.as_ref();
+    let application = before.and_then(|status| status.application.clone());
     let before = before.map_or(&[][..], |status| &status.conditions);
     let generation = resource.metadata.generation;
     ChatApplicationStatus {
         observed_generation: generation,
+        application,
         conditions: vec![ready.complete(generation, before, now)],
     }
 }

@@ -1,6 +1,10 @@
 //! ChatApplications: the operator creates applications through a fake API, and writes their keys into Secrets.
 
-use crate::control_plane::{eventually, in_a_namespace, object_meta};
+mod changes;
+mod deletion;
+mod identity;
+
+use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
 use crate::interceptor::{Action, Interceptor, Operation};
@@ -12,13 +16,13 @@ use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::ResourceExt;
-use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams};
-use operator::application::{IDEMPOTENCY_KEY, ROTATE_KEY};
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
+use operator::application::ROTATE_KEY;
 use operator::build::Component;
 use operator::crd::{ChatApplication, SecretKey};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -30,7 +34,15 @@ const MAX_KEYS: usize = 2;
 /// A fake of the API of the ChatSystem `acme`, with its routes for applications and their keys. Like the real one, it creates
 /// at most one application for each idempotency key, and shows a key only once.
 #[derive(Clone, Default)]
-struct FakeChatApi(Arc<Mutex<BTreeMap<String, FakeApplication>>>);
+struct FakeChatApi {
+    /// By idempotency key.
+    applications: Arc<Mutex<BTreeMap<String, FakeApplication>>>,
+    /// The number of applications that were ever created.
+    created: Arc<AtomicUsize>,
+    /// Whether every second create is refused with 429.
+    is_rate_limited: Arc<AtomicBool>,
+    has_refused: Arc<AtomicBool>,
+}
 
 #[derive(Clone, Default)]
 struct FakeApplication {
@@ -59,6 +71,11 @@ impl FakeChatApi {
     /// Starts the server as one of `tasks`, and creates a ready pod with its address.
     async fn start(tasks: &mut JoinSet<()>, namespace: &TestNamespace) -> Self {
         let api = Self::default();
+        api.serve(tasks, namespace).await;
+        api
+    }
+
+    async fn serve(&self, tasks: &mut JoinSet<()>, namespace: &TestNamespace) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let application = get(show_application).delete(delete_application);
@@ -71,14 +88,25 @@ impl FakeChatApi {
                 get(list_keys).post(add_key),
             )
             .route("/api/v1/applications/{token}/keys/{id}", delete(revoke_key))
-            .with_state(api.clone());
+            .with_state(self.clone());
         tasks.spawn(async move { axum::serve(listener, router).await.unwrap() });
         create_pod(namespace, port).await;
-        api
     }
 
     fn applications(&self) -> Vec<FakeApplication> {
-        self.0.lock().unwrap().values().cloned().collect()
+        self.applications
+            .lock()
+            .unwrap()
+            .values()
+            .cloned()
+            .collect()
+    }
+
+    /// Calls `access` with the application of this token.
+    fn with<T>(&self, token: &str, access: impl FnOnce(&mut FakeApplication) -> T) -> T {
+        let mut applications = self.applications.lock().unwrap();
+        let found = applications.values_mut().find(|one| one.token == token);
+        access(found.unwrap())
     }
 
     /// The only application that was ever created.
@@ -98,7 +126,7 @@ impl FakeChatApi {
         if bearer(headers) != ADMIN_KEY {
             return Err(StatusCode::UNAUTHORIZED);
         }
-        let mut applications = self.0.lock().unwrap();
+        let mut applications = self.applications.lock().unwrap();
         let mut existing = applications.values_mut().filter(|one| !one.is_deleted);
         let found = existing.find(|one| one.token == token);
         found.map(change).ok_or(StatusCode::NOT_FOUND)
@@ -148,8 +176,11 @@ async fn create_application(
         return StatusCode::UNAUTHORIZED.into_response();
     }
     let idempotency_key = headers["idempotency-key"].to_str().unwrap().to_owned();
-    let mut applications = api.0.lock().unwrap();
-    let number = applications.len();
+    assert!(idempotency_key.len() <= 255, "{idempotency_key}");
+    if api.is_rate_limited.load(Ordering::SeqCst) && !api.has_refused.fetch_not(Ordering::SeqCst) {
+        return StatusCode::TOO_MANY_REQUESTS.into_response();
+    }
+    let mut applications = api.applications.lock().unwrap();
     let application = applications.entry(idempotency_key).or_default();
     if application.is_deleted {
         return StatusCode::GONE.into_response();
@@ -157,6 +188,7 @@ async fn create_application(
     let is_new = application.token.is_empty();
     let name = body["name"].take();
     if is_new {
+        let number = api.created.fetch_add(1, Ordering::SeqCst);
         application.token = format!("token{number}");
         application.name = name;
         application.quota = json!({ "messages": null, "bytes": null });
@@ -248,11 +280,22 @@ async fn install_system(namespace: &TestNamespace) {
     let keys = format!("{ADMIN_KEY},the-next-admin-key");
     let secret = json!({ "metadata": { "name": "acme-admin" }, "stringData": { "key": keys } });
     let secret: Secret = serde_json::from_value(secret).unwrap();
-    let secrets = namespace.api::<Secret>();
-    secrets
-        .create(&PostParams::default(), &secret)
-        .await
-        .unwrap();
+    create_secret(namespace, &secret).await;
+    create_system(namespace).await;
+}
+
+async fn create_secret(namespace: &TestNamespace, secret: &Secret) -> Secret {
+    let (secrets, params) = (namespace.api::<Secret>(), PostParams::default());
+    secrets.create(&params, secret).await.unwrap()
+}
+
+async fn patch_secret(namespace: &TestNamespace, name: &str, patch: Value) {
+    let (secrets, params) = (namespace.api::<Secret>(), PatchParams::default());
+    let (name, patch) = (format!("{name}-credentials"), Patch::Merge(patch));
+    secrets.patch(&name, &params, &patch).await.unwrap();
+}
+
+async fn create_system(namespace: &TestNamespace) {
     let reference = SecretKey {
         name: "acme-admin".to_owned(),
         key: "key".to_owned(),
@@ -309,16 +352,55 @@ async fn wait_for_reason(namespace: &TestNamespace, name: &str, reason: &str) {
     .await;
 }
 
+/// The values in the Secret of a ChatApplication. Empty if it does not exist.
+async fn secret_values(namespace: &TestNamespace, name: &str) -> BTreeMap<String, String> {
+    let (secrets, name) = (namespace.api::<Secret>(), format!("{name}-credentials"));
+    let data = secrets
+        .get_opt(&name)
+        .await
+        .unwrap()
+        .and_then(|found| found.data);
+    let values = data.into_iter().flatten();
+    values
+        .map(|(name, value)| (name, String::from_utf8(value.0).unwrap()))
+        .collect()
+}
+
 /// Waits until the Secret contains another key than `before`. Returns the token and the key.
 async fn wait_for_key(namespace: &TestNamespace, name: &str, before: &str) -> (String, String) {
-    let secret = format!("{name}-credentials");
-    eventually(&format!("{secret} contains a new key"), async || {
-        let found = namespace.api::<Secret>().get_opt(&secret).await.unwrap()?;
-        let text = |key: &str| String::from_utf8(found.data.as_ref().unwrap()[key].0.clone());
-        let (token, key) = (text("token").unwrap(), text("key").unwrap());
-        (key != before).then_some((token, key))
-    })
+    eventually(
+        &format!("the Secret of {name} contains a new key"),
+        async || {
+            let mut values = secret_values(namespace, name).await;
+            let (token, key) = (values.remove("token")?, values.remove("key")?);
+            (key != before).then_some((token, key))
+        },
+    )
     .await
+}
+
+/// Deletes a resource, and does not wait for its finalizer.
+async fn start_deletion(namespace: &TestNamespace, name: &str) {
+    let applications = namespace.api::<ChatApplication>();
+    let params = DeleteParams::default();
+    applications.delete(name, &params).await.unwrap();
+}
+
+async fn wait_until_deleted(namespace: &TestNamespace, name: &str) {
+    let applications = namespace.api::<ChatApplication>();
+    eventually(
+        &format!("the ChatApplication {name} is deleted"),
+        async || {
+            let found = applications.get_opt(name).await.unwrap();
+            found.is_none().then_some(())
+        },
+    )
+    .await;
+}
+
+async fn delete_resource(namespace: &TestNamespace, name: &str) {
+    start_deletion(namespace, name).await;
+    wait_until_deleted(namespace, name).await;
 }
 
 #[test]
@@ -495,38 +577,7 @@ fn a_secret_whose_write_was_not_confirmed_keeps_its_key() {
 }
 
 #[test]
-fn an_application_is_only_deleted_if_the_policy_says_so() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
-        for (policy, is_deleted) in [("Retain", false), ("Delete", true)] {
-            let name = policy.to_lowercase();
-            create(&namespace, &name, policy).await;
-            let (token, _) = wait_for_key(&namespace, &name, "").await;
-            delete_resource(&namespace, &name).await;
-            let all = api.applications();
-            let application = all.iter().find(|one| one.token == token).unwrap();
-            assert_eq!(application.is_deleted, is_deleted, "{policy}");
-        }
-    });
-}
-
-async fn delete_resource(namespace: &TestNamespace, name: &str) {
-    let applications = namespace.api::<ChatApplication>();
-    let params = DeleteParams::default();
-    applications.delete(name, &params).await.unwrap();
-    eventually("the resource is deleted", async || {
-        let found = applications.get_opt(name).await.unwrap();
-        found.is_none().then_some(())
-    })
-    .await;
-}
-
-#[test]
-fn a_restored_resource_finds_its_application() {
+fn no_key_is_added_while_the_secret_cannot_be_written() {
     in_a_namespace(async |namespace| {
         let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
         let _operator = EmbeddedOperator::start(&namespace);
@@ -534,69 +585,10 @@ fn a_restored_resource_finds_its_application() {
         let api = FakeChatApi::start(&mut tasks, &namespace).await;
         install_system(&namespace).await;
         create(&namespace, "billing", "Retain").await;
-        let (token, before) = wait_for_key(&namespace, "billing", "").await;
-        let applications = namespace.api::<ChatApplication>();
-        let mut backup = applications.get("billing").await.unwrap();
-        delete_resource(&namespace, "billing").await;
-
-        backup.metadata = ObjectMeta {
-            annotations: backup.metadata.annotations,
-            ..object_meta("billing")
-        };
-        let params = PostParams::default();
-        applications.create(&params, &backup).await.unwrap();
-        let (same_token, key) = wait_for_key(&namespace, "billing", &before).await;
-        assert_eq!(same_token, token);
-        assert_eq!(api.only_application().active_keys(), [before, key]);
-
-        // A copy under another name must not get a key of the same application.
-        backup.metadata.name = Some("shop".to_owned());
-        applications.create(&params, &backup).await.unwrap();
-        wait_for_reason(&namespace, "shop", "IdempotencyKeyTaken").await;
-        let removed = json!({ "metadata": { "annotations": { IDEMPOTENCY_KEY: null } } });
-        patch(&namespace, "shop", removed).await.unwrap();
-        let (other_token, _) = wait_for_key(&namespace, "shop", "").await;
-        assert_ne!(other_token, token);
-    });
-}
-
-#[test]
-fn what_prevents_a_key_is_reported() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        create(&namespace, "billing", "Delete").await;
-        wait_for_reason(&namespace, "billing", "SystemNotFound").await;
-        namespace.install(|_| ()).await;
-        wait_for_reason(&namespace, "billing", "AdminKeyMissing").await;
-        // Its deletion does not wait for a ChatSystem that does not exist.
-        let params = DeleteParams::default();
-        namespace.systems().delete("acme", &params).await.unwrap();
-        let applications = namespace.api::<ChatApplication>();
-        applications.delete("billing", &params).await.unwrap();
-        namespace.wait_for_event("ApplicationRetained").await;
-
-        install_system(&namespace).await;
-        create(&namespace, "shop", "Retain").await;
-        wait_for_reason(&namespace, "shop", "ApiUnavailable").await;
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        wait_for_reason(&namespace, "shop", "KeyIssued").await;
-        for application in api.0.lock().unwrap().values_mut() {
-            application.is_deleted = true;
-        }
-        rotate_key(&namespace, "shop", "1").await;
-        wait_for_reason(&namespace, "shop", "ApplicationDeleted").await;
-
-        let foreign = json!({ "metadata": { "name": "foreign-credentials" } });
-        let foreign: Secret = serde_json::from_value(foreign).unwrap();
-        let secrets = namespace.api::<Secret>();
-        let before = secrets
-            .create(&PostParams::default(), &foreign)
-            .await
-            .unwrap();
-        create(&namespace, "foreign", "Retain").await;
-        wait_for_reason(&namespace, "foreign", "NameTaken").await;
-        assert_eq!(secrets.get("foreign-credentials").await.unwrap(), before);
+        let (_, key) = wait_for_key(&namespace, "billing", "").await;
+        patch_secret(&namespace, "billing", json!({ "immutable": true })).await;
+        rotate_key(&namespace, "billing", "1").await;
+        wait_for_reason(&namespace, "billing", "ApplyRefused").await;
+        assert_eq!(api.only_application().keys, [(key, false)]);
     });
 }

@@ -87,6 +87,7 @@ impl InterceptorLayer {
         match *request.method() {
             Method::GET if query.split('&').any(|part| part == "watch=true") => Operation::Watch,
             Method::GET => Operation::Read,
+            _ if query.split('&').any(|part| part == "dryRun=All") => Operation::Read,
             _ => Operation::Write(self.counts.writes.fetch_add(1, Ordering::SeqCst) + 1),
         }
     }
