@@ -70,7 +70,7 @@ fn run_as_ordinary_user(scripts: &str) -> Output {
         printf '#!/bin/sh\necho 1000' > bin/id
         printf '#!/bin/sh\necho "$0 $*" >> ~/tried; exit 1' | tee bin/apt-get > bin/sudo
         chmod +x bin/*
-        ln -s $(type -P bash sh env dirname mkdir mktemp rm grep sort cut uniq) bin
+        ln -s $(type -P bash sh env flock dirname mkdir mktemp rm grep sort cut uniq) bin
         unset $(compgen -v STACK_) FAIL_ON_SKIP OFFLINE
         PATH=$PWD/bin
         {scripts} "$@""#
