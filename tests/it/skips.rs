@@ -7,7 +7,7 @@ use std::fs::read_to_string;
 use std::process::{Command, Output};
 
 /// One test for each thing that can be missing, and its line in the summary.
-const TESTS: [(&str, &str); 6] = [
+const TESTS: [(&str, &str); 7] = [
     (
         "readme::the_tour_of_the_readme_works_on_a_cluster",
         "the servers of a cluster, which are started if Docker is running",
@@ -28,6 +28,10 @@ const TESTS: [(&str, &str); 6] = [
     (
         "webhooks::the_receiver_in_the_documentation_accepts_only_signed_requests",
         "python3",
+    ),
+    (
+        "clients::a_linter_finds_no_error_in_the_document",
+        "node and npm",
     ),
 ];
 
@@ -82,6 +86,7 @@ fn run_as_ordinary_user(scripts: &str) -> Output {
         .args(TESTS.map(|(test, _)| test))
         .current_dir(&home)
         .env("HOME", home.path())
+        .env("TMPDIR", home.path())
         .output()
         .expect("bash can be started");
     assert_eq!(read_to_string(home.path().join("tried")).ok(), None);
