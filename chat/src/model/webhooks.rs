@@ -74,15 +74,16 @@ impl WebhookUrl {
         if text.contains('#') {
             return refuse("has a fragment", "remove the # and what follows it");
         }
-        if !text.is_ascii() && !authority.is_empty() {
+        // The time to encode a host grows with the square of its length.
+        if !text.is_ascii() && !authority.is_empty() && text.len() <= Self::MAX_LENGTH {
             text = Url::parse(&text).map_or(text, String::from);
+        }
+        if text.len() > Self::MAX_LENGTH {
+            let problem = format!("is longer than {} bytes", Self::MAX_LENGTH);
+            return refuse(&problem, "send a shorter URL");
         }
         if !authority_of(&text).is_some_and(is_host_with_port) {
             return refuse("has an invalid host or port", example);
-        }
-        if text.len() > Self::MAX_LENGTH {
-            let problem = format!("is longer than {} bytes when encoded", Self::MAX_LENGTH);
-            return refuse(&problem, "send a shorter URL");
         }
         Ok(Self(text))
     }
@@ -189,6 +190,11 @@ mod tests {
             ("https://ada:pw@host/büro", "password"),
             ("https://user@example.com/", "user name"),
             ("https://example.com/#part", "fragment"),
+            // Encoding would remove the soft hyphens, but so long a URL is not encoded.
+            (
+                &format!("https://example{}.com/", "\u{ad}".repeat(1_000)),
+                "longer",
+            ),
             ("https://example.com/a b", "white space"),
             ("https://example.com\\@internal/", "backslash"),
             (
