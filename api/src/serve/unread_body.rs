@@ -16,8 +16,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// How long a whole body may take to arrive.
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a response that is ready waits for the next part of the body.
-const MAX_PAUSE: Duration = Duration::from_secs(1);
+/// How long a response that is ready waits for the body to begin.
+const START_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED_BYTES: usize = 4 * 1024 * 1024;
 
 /// The body of a request. The handler gets one clone, and the connection keeps another.
@@ -34,6 +34,7 @@ struct State {
 enum Progress {
     /// The client waits for `100 Continue`, which hyper sends when the body is first read.
     NotRequested,
+    Expected,
     Arriving,
     Complete,
     Broken,
@@ -46,7 +47,7 @@ impl SharedBody {
             Some(value) if value.as_bytes().eq_ignore_ascii_case(b"100-continue") => {
                 Progress::NotRequested
             }
-            _ => Progress::Arriving,
+            _ => Progress::Expected,
         };
         Self(Arc::new(Mutex::new(State {
             body,
@@ -58,8 +59,13 @@ impl SharedBody {
     /// Returns whether the body was read to its end. It is not if the rest is too large or too slow, or was not requested.
     pub(super) async fn discard_rest(mut self) -> bool {
         let mut discarded = 0;
-        while self.progress() == Progress::Arriving && discarded <= MAX_DISCARDED_BYTES {
-            let deadline = self.state().deadline.min(Instant::now() + MAX_PAUSE);
+        let end = self.state().deadline;
+        while discarded <= MAX_DISCARDED_BYTES {
+            let deadline = match self.progress() {
+                Progress::Expected => end.min(Instant::now() + START_TIMEOUT),
+                Progress::Arriving => end,
+                Progress::NotRequested | Progress::Complete | Progress::Broken => break,
+            };
             match timeout_at(deadline, self.frame()).await {
                 Ok(Some(Ok(frame))) => discarded += frame.data_ref().map_or(0, Bytes::len),
                 _ => break,
@@ -86,7 +92,9 @@ impl Body for SharedBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
         let mut state = self.state();
-        state.progress = Progress::Arriving;
+        if state.progress == Progress::NotRequested {
+            state.progress = Progress::Expected;
+        }
         let frame = ready!(Pin::new(&mut state.body).poll_frame(context));
         state.progress = match &frame {
             Some(Err(_)) => Progress::Broken,

@@ -281,8 +281,16 @@ async fn a_body_that_is_too_large_is_refused_while_it_is_being_sent() {
     let mut stream = server.connect().await;
     let body = "x".repeat(1024 * 1024);
     send(&mut stream, &post("/applications", body.len())).await;
-    send(&mut stream, &body).await;
-    assert!(read_response(&mut stream).await.starts_with("HTTP/1.1 413"));
+    send(&mut stream, &body[..1_000]).await;
+    // Connections are served in order, so the server has the beginning when it answers a later one.
+    let mut probe = server.connect().await;
+    send(&mut probe, GET).await;
+    read_response(&mut probe).await;
+    skip(Duration::from_secs(2)).await;
+    send(&mut stream, &body[1_000..]).await;
+    let response = read_response(&mut stream).await;
+    assert!(response.starts_with("HTTP/1.1 413"), "{response}");
+    assert!(!response.contains("connection: close"), "{response}");
 }
 
 /// Panics if the response lets the client send another request, but the server does not answer that one.
