@@ -145,19 +145,24 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<EventId>, HttpProblem> {
         .map_err(|invalid| HttpProblem::invalid_value(LAST_EVENT_ID, invalid))
 }
 
-/// Generated clients may accept both media types of this route. Then the first one counts.
+/// Generated clients may accept both media types of this route. The higher weight counts (RFC 9110, 12.4.2), and then the order.
 fn accepts_stream(headers: &HeaderMap) -> bool {
-    let accepted = headers.get_all(header::ACCEPT).iter();
-    let accepted = accepted.filter_map(|value| value.to_str().ok());
-    let mut accepted = accepted
-        .flat_map(|value| value.split(','))
-        .filter_map(|range| range.split(';').next());
-    let is_stream = |media: &str| match media.trim().to_ascii_lowercase().as_str() {
-        "text/event-stream" => Some(true),
-        "application/json" => Some(false),
-        _ => None,
-    };
-    accepted.find_map(is_stream).unwrap_or(false)
+    let values = headers.get_all(header::ACCEPT).iter();
+    let ranges = values
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','));
+    let (mut highest, mut is_stream) = (0.0, false);
+    for range in ranges.map(str::to_ascii_lowercase) {
+        let mut parts = range.split(';').map(str::trim);
+        let media = parts.next().unwrap_or_default();
+        let weight = parts
+            .find_map(|part| part.strip_prefix("q=")?.parse().ok())
+            .unwrap_or(1.0_f32);
+        if matches!(media, "text/event-stream" | "application/json") && weight > highest {
+            (highest, is_stream) = (weight, media == "text/event-stream");
+        }
+    }
+    is_stream
 }
 
 // ------------------------------------------------------------------------------------------------- page

@@ -159,14 +159,17 @@ async fn a_waiting_poll_is_answered_by_the_next_event() {
 }
 
 #[tokio::test]
-async fn a_client_that_accepts_a_page_before_a_stream_gets_a_page() {
+async fn a_client_that_prefers_a_page_to_a_stream_gets_a_page() {
     let system = start_system().await;
     let path = format!("{}/events", system.create_application().await);
-    let call = system
-        .call(Method::GET, &path)
-        .header("accept", "application/json, text/event-stream");
-    let page = timeout(TIMEOUT, call.send()).await.expect("a page ends");
-    assert_eq!(events(&page), []);
+    for accepted in [
+        "application/json, text/event-stream",
+        "text/event-stream;q=0.5, application/json",
+    ] {
+        let call = system.call(Method::GET, &path).header("accept", accepted);
+        let page = timeout(TIMEOUT, call.send()).await.expect("a page ends");
+        assert_eq!(events(&page), []);
+    }
 }
 
 #[tokio::test]
