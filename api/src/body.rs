@@ -398,6 +398,7 @@ mod tests {
         }
         for bad in [
             "text/plain",
+            "text/plain,+json",
             "application/x-www-form-urlencoded",
             "application/json; charset=latin1",
             "",

@@ -59,7 +59,21 @@ pub(crate) async fn multipart(
             .ok_or_else(|| malformed("has a part without a name"))?
             .to_owned();
         if part.file_name().is_some() {
-            return Err(HttpProblem::invalid_field(&name, "is a file", "send text"));
+            let fix = "files are not stored: send text in a part without a file name";
+            return Err(HttpProblem::invalid_field(&name, "is a file", fix));
+        }
+        let encoding = part.headers().get("content-transfer-encoding");
+        let encoding = encoding.map(|name| name.as_bytes().to_ascii_lowercase());
+        if !matches!(
+            encoding.as_deref(),
+            None | Some(b"7bit" | b"8bit" | b"binary")
+        ) {
+            let problem = "has a Content-Transfer-Encoding";
+            return Err(HttpProblem::invalid_field(
+                &name,
+                problem,
+                "send the text unencoded",
+            ));
         }
         let Ok(text) = String::from_utf8(part.bytes().await.map_err(incomplete)?.into()) else {
             return Err(HttpProblem::invalid_field(

@@ -17,7 +17,8 @@ impl MediaType {
         let sent = sent.as_deref().and_then(|sent| sent.split(';').next());
         match sent.and_then(|sent| sent.trim().split_once('/')) {
             Some(("application" | "text", subtype))
-                if subtype == "json" || subtype.ends_with("+json") =>
+                if subtype == "json"
+                    || (subtype.ends_with("+json") && !subtype.contains([' ', '\t', ','])) =>
             {
                 Self::Json
             }

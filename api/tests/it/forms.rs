@@ -87,6 +87,11 @@ async fn an_invalid_form_is_refused_with_the_field_or_the_reason() {
             part("; name=\"name\"; filename=\"a\"", b"a"),
             "name is a file",
         ),
+        (
+            MULTIPART,
+            part("; name=name\r\nContent-Transfer-Encoding: base64", b"aGk="),
+            "name has a Content-Transfer",
+        ),
         (MULTIPART, part("", b"a"), "a part without a name"),
         (MULTIPART, part(name, b"a")[..55].to_vec(), "is incomplete"),
         (MULTIPART, "name=a".into(), "is incomplete"),
