@@ -210,7 +210,10 @@ fn parse_object(json: &str) -> Result<BTreeMap<String, &RawValue>, HttpProblem> 
                 format!("is {}", json_type(value)),
                 "send a JSON object, like {\"name\":\"value\"}",
             ),
-            other => malformed(other.err().unwrap_or(error).to_string()),
+            other => malformed(format!(
+                "the body is not valid JSON: {}",
+                other.err().unwrap_or(error)
+            )),
         })?;
     by_name(pairs)
 }

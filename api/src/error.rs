@@ -38,15 +38,20 @@ impl FieldError {
 /// The most invalid fields that a response lists. Otherwise a short request could cause a long response.
 const MAX_ERRORS: usize = 20;
 
-/// Fails if there are errors or unknown names. `kind` says what the known names are.
+/// Fails if there are errors or unknown names. `kind` says what the `known` names are.
 pub(crate) fn refuse_invalid<'a>(
     mut errors: Vec<FieldError>,
     unknown: impl Iterator<Item = &'a String>,
     kind: &str,
+    known: impl Fn() -> Vec<String>,
 ) -> Result<(), HttpProblem> {
     let unknown = unknown.map(|name| {
         let problem = format!("is not a {kind}");
-        FieldError::new(name, InvalidValue::new(problem, "remove it"))
+        let fix = match known().join(", ") {
+            names if names.is_empty() => "remove it".to_owned(),
+            names => format!("remove it, or use one of these names: {names}"),
+        };
+        FieldError::new(name, InvalidValue::new(problem, fix))
     });
     errors.extend(unknown.take(MAX_ERRORS));
     errors.truncate(MAX_ERRORS);

@@ -157,7 +157,21 @@ impl<'a> Fields<'a> {
             let fix = format!("send {}", self.unchanged.join(" or "));
             self.add_error(WHOLE_BODY, InvalidValue::new("changes nothing", fix));
         }
-        refuse_invalid(self.errors, self.values.keys(), "field of this request").map(|()| body)
+        let known = || {
+            let schema = schema::<T>();
+            schema["properties"]
+                .as_object()
+                .into_iter()
+                .flat_map(|fields| fields.keys().cloned())
+                .collect()
+        };
+        refuse_invalid(
+            self.errors,
+            self.values.keys(),
+            "field of this request",
+            known,
+        )
+        .map(|()| body)
     }
 
     /// While the schema of the body is generated, adds the field and returns the schema.

@@ -29,6 +29,8 @@ pub(crate) const CAN_BE_EMPTY: [&str; 8] = [
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
     errors: Vec<FieldError>,
+    /// The names that were asked for.
+    known: Vec<&'static str>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Query {
@@ -48,7 +50,19 @@ impl<S: Sync> FromRequestParts<S> for NoQuery {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
         match parts.uri.query() {
             None | Some("") => Ok(Self),
-            Some(query) => Query::parse(query).finish().map(|()| Self),
+            Some(query) => {
+                let mut query = Query::parse(query);
+                if !parts.method.is_safe() {
+                    for (name, _) in std::mem::take(&mut query.pairs) {
+                        let fix = "remove it; fields belong in the body";
+                        query.add_error(
+                            &name,
+                            InvalidValue::new("is not a parameter of this route", fix),
+                        );
+                    }
+                }
+                query.finish().map(|()| Self)
+            }
         }
     }
 }
@@ -58,6 +72,7 @@ impl Query {
         let mut query = Self {
             pairs: Vec::new(),
             errors: Vec::new(),
+            known: Vec::new(),
         };
         for pair in form::url_encoded(raw) {
             match pair {
@@ -86,7 +101,8 @@ impl Query {
         }
     }
 
-    pub(crate) fn take(&mut self, name: &str) -> Option<String> {
+    pub(crate) fn take(&mut self, name: &'static str) -> Option<String> {
+        self.known.push(name);
         let at = self.pairs.iter().position(|(known, _)| known == name)?;
         let (_, value) = self.pairs.remove(at);
         if self.has(name) {
@@ -100,7 +116,7 @@ impl Query {
     }
 
     /// Returns an empty text if the parameter is missing or invalid; `finish` then fails.
-    pub(crate) fn required(&mut self, name: &str, fix: &str) -> String {
+    pub(crate) fn required(&mut self, name: &'static str, fix: &str) -> String {
         let value = self.take(name);
         if value.is_none() && !self.errors.iter().any(|error| error.field == name) {
             self.add_error(name, InvalidValue::new("is missing", fix));
@@ -110,7 +126,7 @@ impl Query {
 
     pub(crate) fn take_parsed<T>(
         &mut self,
-        name: &str,
+        name: &'static str,
         parse: impl FnOnce(&str) -> Result<T, InvalidValue>,
     ) -> Option<T> {
         let value = self.take(name)?;
@@ -120,7 +136,7 @@ impl Query {
     }
 
     /// A whole number in `range`. Returns `None` if the parameter is missing or invalid.
-    pub(crate) fn number(&mut self, name: &str, range: RangeInclusive<u64>) -> Option<u64> {
+    pub(crate) fn number(&mut self, name: &'static str, range: RangeInclusive<u64>) -> Option<u64> {
         self.take_parsed(name, |text| parse_in_range(text, range))
     }
 
@@ -153,7 +169,8 @@ impl Query {
     /// Fails if any parameter was invalid, or if unknown parameters are left.
     pub(crate) fn finish(self) -> Result<(), HttpProblem> {
         let unknown = self.pairs.iter().map(|(name, _)| name);
-        refuse_invalid(self.errors, unknown, "parameter of this route")
+        let known = || self.known.iter().map(|name| (*name).to_owned()).collect();
+        refuse_invalid(self.errors, unknown, "parameter of this route", known)
     }
 }
 

@@ -297,6 +297,36 @@ async fn every_route_that_changes_something_refuses_an_unknown_field() {
 }
 
 #[tokio::test]
+async fn the_error_of_an_unknown_name_says_what_to_send_instead() {
+    let system = start_system().await;
+    let messages = format!("{}/messages", system.create_chat().await);
+    let text = json!({ "content": "a" });
+    for (refused, fix) in [
+        (
+            system
+                .post(&messages, json!({ "content": "a", "user": "ada" }))
+                .await,
+            "author",
+        ),
+        (
+            system.get(&format!("{messages}?page=2")).await,
+            "after, before, order, limit",
+        ),
+        (
+            system.post(&format!("{messages}?author=ada"), text).await,
+            "in the body",
+        ),
+    ] {
+        let sent = refused.body["errors"][0]["fix"].as_str().unwrap();
+        assert!(sent.contains(fix), "{refused:?}");
+    }
+    let form = system
+        .call(Method::POST, &messages)
+        .raw("application/json", "name=a");
+    form.send().await.expect_detail("is not valid JSON");
+}
+
+#[tokio::test]
 async fn a_response_lists_at_most_20_invalid_fields_with_shortened_names() {
     let system = start_system().await;
     let long = "x".repeat(10_000);
