@@ -264,7 +264,7 @@ async fn the_receiver_in_the_documentation_accepts_only_signed_requests() {
     let _receiver = Process::spawn(receiver, &dir.path().join("receiver.log"));
     // A test that fails is not sent again.
     let connect = || TcpStream::connect(("127.0.0.1", port));
-    eventually(TIMEOUT, connect, Result::is_ok).await;
+    eventually(TIMEOUT, connect, Result::is_ok).await.unwrap();
 
     let test = async || {
         let requested = post(&client, &format!("{webhook}/test")).await;
