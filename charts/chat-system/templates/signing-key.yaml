@@ -9,8 +9,8 @@ Helm has not created, such as that of the operator, is used as it is.
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "chat-system.metadata" (dict "root" . "release" .Release.Name "name" $name) | nindent 2 }}
-  annotations: {helm.sh/resource-policy: keep}
+  {{- $metadata := include "chat-system.metadata" (dict "root" . "release" .Release.Name "name" $name) | fromYaml }}
+  {{- merge (dict "annotations" (dict "helm.sh/resource-policy" "keep")) $metadata | toYaml | nindent 2 }}
 data:
   key: {{ dig "data" "key" (randAlphaNum 48 | b64enc) $existing | quote }}
 {{- end }}
