@@ -36,6 +36,8 @@ def filter_failure(context, failure, case, response):
     if kind == "UnsupportedMethodResponse":
         # PUT is an alias of PATCH.
         return case.method.upper() != "PUT" or "patch" not in case.operation.schema[case.path]
+    if kind == "AllowHeaderMismatch":
+        return (failure.missing_methods, failure.undocumented_methods) != ([], ["PUT"]) or "PATCH" not in failure.allow_header
     if kind != "RejectedPositiveData":
         return True
     if response.status_code in (304, 410, 412, 422):
