@@ -97,7 +97,7 @@ pub(crate) async fn handle(
     let connection = request.extensions().get::<Arc<Connection>>();
     let peer = connection.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |open| open.peer);
     let client = client_address(peer, headers, api.settings.trusted_proxies);
-    let prefix = paths::forwarded_prefix(headers, api.settings.trusted_proxies);
+    let prefix = paths::removed_prefix(&request, api.settings.trusted_proxies);
     let caller = caller_traceparent(headers);
     let span = traces::request(request.method().as_str(), &route, caller);
     // Identifies the request and its trace, unless the client has sent ids.

@@ -11,14 +11,14 @@ use crate::routes::{
 use crate::settings::ApiSettings;
 use crate::streams::StreamPlaces;
 use crate::{aliases, cors, middleware, openapi, page, paths};
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::Response;
 use axum::routing::{any, get};
 use axum::{Json, Router};
 use chat::ops::Ops;
 use chat::ports::Limiter;
-use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http::{HeaderValue, StatusCode, header};
 use serde_json::{Value, json};
 use std::sync::{Arc, LazyLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -71,6 +71,7 @@ impl ApiState {
 /// The router of the whole HTTP API. `ops` and `limiter` determine the backends it runs on.
 pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Router {
     let cors = cors::layer(&settings.cors_origins);
+    let path_prefix = settings.path_prefix.as_deref().map(Arc::<str>::from);
     let api = Arc::new(ApiState::new(ops, limiter, settings));
     let middleware = |route: &str| {
         let state = (Arc::clone(&api), Arc::<str>::from(route));
@@ -122,14 +123,19 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
     };
     // A path with extra slashes matches no route, so it is tried again without them.
     let without_slashes = MapRequestLayer::new(paths::remove_extra_slashes).layer(router.clone());
-    router.fallback_service(without_slashes)
+    let router = router.fallback_service(without_slashes);
+    let Some(prefix) = path_prefix else {
+        return router;
+    };
+    Router::new()
+        .fallback_service(from_fn_with_state(prefix, paths::remove_own_prefix).layer(router))
 }
 
 /// Shows the OpenAPI document. Behind a prefix, programs and Swagger UI learn from it where the API is.
-async fn show_document(State(api): State<Arc<ApiState>>, headers: HeaderMap) -> Json<Value> {
+async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> Json<Value> {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(document);
     let mut shown = DOCUMENT.clone();
-    let prefix = paths::forwarded_prefix(&headers, api.settings.trusted_proxies);
+    let prefix = paths::removed_prefix(&request, api.settings.trusted_proxies);
     if !prefix.is_empty() {
         shown["servers"] = json!([{ "url": prefix }]);
     }

@@ -12,6 +12,8 @@ pub struct ApiSettings {
     pub rates: Rates,
     /// How many entries at the end of `X-Forwarded-For` were added by trusted proxies.
     pub trusted_proxies: u8,
+    /// A path under which everything is served, too, such as `/chat`.
+    pub path_prefix: Option<String>,
     /// Origins of web pages that may call the API from a browser; empty by default.
     pub cors_origins: Vec<String>,
     /// The maximum number of streams and waiting polls.
@@ -34,6 +36,7 @@ impl ApiSettings {
             signing_keys: serving.signing_keys()?,
             rates: serving.rates(),
             trusted_proxies: serving.trusted_proxies,
+            path_prefix: serving.path_prefix.clone(),
             cors_origins: serving.cors_origins.clone(),
             max_streams: serving.max_streams,
             webhook_networks: webhooks.networks.clone(),

@@ -1,6 +1,6 @@
 //! Headers that every response has, CORS, and the admin port.
 
-use crate::system::{System, start_system, with_keys, without_keys};
+use crate::system::{PATH_PREFIX, System, start_system, with_keys, without_keys};
 use api::ApiSettings;
 use axum::body::Body;
 use http::{Method, Request, Response};
@@ -199,6 +199,35 @@ async fn behind_a_path_prefix_all_links_start_with_it() {
     assert!(next.starts_with("/chat/applications?after="), "{next}");
     let document = call(Method::GET, "/openapi.json").send().await.expect(200);
     assert_eq!(document.body["servers"], json!([{ "url": "/chat" }]));
+}
+
+#[tokio::test]
+async fn with_a_path_prefix_everything_is_served_under_it_and_without_it() {
+    let system = System::with(ApiSettings {
+        path_prefix: Some(PATH_PREFIX.to_owned()),
+        page: true,
+        ..without_keys()
+    })
+    .await;
+    for prefix in [PATH_PREFIX, ""] {
+        let applications = format!("{prefix}/api/v1/applications");
+        for name in ["a", "b"] {
+            let create = system.call(Method::POST, &applications);
+            let created = create.json(json!({ "name": name })).send().await;
+            let location = created.expect(201).location();
+            assert!(location.starts_with(&applications), "{location}");
+            system.get(&location).await.expect(200);
+        }
+        let page = system.get(&format!("{applications}/?per_page=1")).await;
+        let next = page.next_link().unwrap();
+        assert!(next.starts_with(&applications), "{next}");
+        for path in ["/", "/web/page.js", "/docs/", "/openapi.json"] {
+            system.get(&format!("{prefix}{path}")).await.expect(200);
+        }
+    }
+    let without_slash = Request::get(PATH_PREFIX).body(Body::empty()).unwrap();
+    let redirect = system.router.clone().oneshot(without_slash).await.unwrap();
+    assert_eq!(redirect.headers()["location"], "chat/");
 }
 
 #[tokio::test]

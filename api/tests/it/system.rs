@@ -20,6 +20,8 @@ use tower::ServiceExt;
 use worker::WorkerTasks;
 
 pub(crate) const ADMIN_KEY: &str = "an-admin-key-of-some-length";
+/// The path prefix of systems that have one. The OpenAPI document describes the paths below it.
+pub(crate) const PATH_PREFIX: &str = "/team/chat";
 
 pub(crate) fn without_keys() -> ApiSettings {
     ApiSettings {
@@ -27,6 +29,7 @@ pub(crate) fn without_keys() -> ApiSettings {
         signing_keys: SigningKeys::new(vec!["a-signing-key".into()]),
         rates: Rates::OFF,
         trusted_proxies: 0,
+        path_prefix: None,
         cors_origins: Vec::new(),
         max_streams: 100,
         webhook_networks: Vec::new(),
@@ -223,7 +226,8 @@ impl Call {
             body,
             text,
         };
-        contract::check(&self.method, &self.path, &response);
+        let path = self.path.strip_prefix(PATH_PREFIX).unwrap_or(&self.path);
+        contract::check(&self.method, path, &response);
         response
     }
 }

@@ -113,6 +113,17 @@ pub(super) fn origin(text: &str) -> Result<String, String> {
         .ok_or_else(|| "not an origin, which has a scheme, a host and no path".to_owned())
 }
 
+pub(super) fn path_prefix(text: &str) -> Result<String, String> {
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_segment = |segment: &str| !segment.is_empty() && segment.bytes().all(allowed);
+    let path = text.strip_prefix('/');
+    let valid = path.is_some_and(|path| path.split('/').all(is_segment));
+    valid.then(|| text.to_owned()).ok_or_else(|| {
+        "not a path of letters, digits, - and _ with a slash at its start and none at its end"
+            .to_owned()
+    })
+}
+
 pub(super) fn log_filter(text: &str) -> Result<String, String> {
     let parsed = tracing_subscriber::EnvFilter::builder().parse(text);
     parsed

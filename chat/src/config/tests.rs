@@ -44,6 +44,8 @@ fn the_error_for_a_wrong_value_says_why() {
         ("--listen=8080", "not an IP address with a port"),
         ("--listen=example.com:80", "not an IP address with a port"),
         ("--admin-listen=127.0.0.1", "not an IP address with a port"),
+        ("--path-prefix=chat", "a slash at its start"),
+        ("--path-prefix=/chat/", "none at its end"),
         ("--number-block=0", "0 is not in 1..=100000"),
         ("--number-block=many", "invalid digit found in string"),
         ("--fold-interval-ms=9", "9 is not in 10..=3600000"),
