@@ -46,6 +46,8 @@ spec:
       signingKeySecretRef: {name: acme-signing-key, key: key} # absent: the operator creates the Secret
     rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50}
     trustedProxies: 1              # number of proxies in front that append to X-Forwarded-For
+    page: true                     # the web page on which people use the chat; default: false
+    corsOrigins: [https://app.example.com] # origins whose pages may call the API
     resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
     env: [{name: CHAT_MAX_CONNECTIONS, value: "2000"}] # other settings of chat-api
   workers:
@@ -62,13 +64,17 @@ spec:
       autoscaling: {minReplicas: 1}                        # no queue: always the minimum
       # env: other settings of chat-worker
     resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}} # of Jobs, and of roles without their own
+  webhookNetworks: [10.20.0.0/16]                          # internal networks that webhooks may reach
   reconciliation: {schedule: "* * * * *", suspend: false}  # folds counts, purges, explains gaps
   audit: {schedule: "23 3 * * *", suspend: false}          # recounts, compares index and database
   service:
+    type: ClusterIP                # ClusterIP | NodePort | LoadBalancer
     annotations: {service.kubernetes.io/topology-mode: Auto}
   exposure:
     type: Ingress                  # None | Ingress | HTTPRoute
     host: chat.example.com
+    additionalHosts: [www.example.com]
+    path: /chat                    # absent: the API gets all paths of the hosts
     ingress:
       className: traefik
       tlsSecretName: chat-example-com
@@ -81,6 +87,8 @@ spec:
     egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672] # ports of the servers' pods or hosts and of webhooks, any address, besides DNS
   monitoring:
     podMonitor: {enabled: true, labels: {release: kube-prometheus-stack}}
+  commonLabels: {app.kubernetes.io/part-of: shop}          # of all objects of this system, including pods and Jobs
+  commonAnnotations: {example.com/owner: messaging}
   podTemplate:                     # for every pod of this system
     labels: {team: messaging}
     annotations: {}
@@ -96,7 +104,6 @@ spec:
     # topologySpreadConstraints: absent, so the scheduler spreads the pods over nodes and zones
     env:                           # other settings of all programs
       - {name: CHAT_LOG_FORMAT, value: json}
-      - {name: CHAT_WEBHOOK_NETWORKS, value: 10.20.0.0/16} # internal networks that webhooks may reach
   podDisruptionBudget: {maxUnavailable: 10%} # of each component's pods, rounded up; default: 1
   serviceAccount:
     annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::123456789012:role/acme-chat"}

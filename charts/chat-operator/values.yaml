@@ -60,6 +60,10 @@ monitoring:
   # ConfigMaps with the label grafana_dashboard: "1", which Grafana's chart looks for.
   dashboards: {enabled: true, labels: {}}
 
+# For all objects of this chart, including pods and Jobs. A ChatSystem has fields with the same names for its objects.
+commonLabels: {}
+commonAnnotations: {}
+
 podTemplate:
   labels: {}
   annotations: {}

@@ -61,6 +61,10 @@ api:
   # Number of proxies in front of the API that add the client's address to X-Forwarded-For. Empty: 1 with an Ingress or
   # HTTPRoute, otherwise 0.
   trustedProxies:
+  # true: serves the web page on which people use the chat.
+  page: false
+  # Origins whose pages may call the API: [https://app.example.com].
+  corsOrigins: []
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
@@ -73,22 +77,33 @@ workers:
   chats: {replicas: 1, resources: {}, env: []}
   messages: {replicas: 2, resources: {}, env: []}
   indexing: {replicas: 1, resources: {}, env: []}
-  # Sends changes to webhooks: to public addresses, and to the networks in CHAT_WEBHOOK_NETWORKS (podTemplate.env).
+  # Sends changes to webhooks: to public addresses, and to webhookNetworks.
   webhooks: {replicas: 1, resources: {}, env: []}
   # For roles without resources of their own, and for the CronJobs.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
 
+# Internal networks that webhooks may reach, also by http: [10.20.0.0/16]. Every tenant can send requests to them.
+webhookNetworks: []
+
 # Updates counts, purges deleted data, and records gaps in the numbering. Schedules are in UTC.
 reconciliation: {schedule: "* * * * *", suspend: false}
 # Recounts everything and compares the search index with the database.
 audit: {schedule: "23 3 * * *", suspend: false}
 
+service:
+  # ClusterIP, NodePort or LoadBalancer.
+  type: ClusterIP
+  annotations: {}
+
 exposure:
   # None or Ingress.
   type: None
   host: ""
+  additionalHosts: []
+  # Path of the API on these hosts, such as /chat. Empty: the API gets all paths.
+  path: ""
   # Empty className: the cluster's default class. Kubernetes sets it only on new Ingresses, so to return to it, delete the
   # Ingress before the upgrade. (The operator does this by itself.)
   ingress: {className: "", tlsSecretName: "", annotations: {}}
@@ -116,6 +131,10 @@ monitoring:
   # ConfigMaps with the label grafana_dashboard: "1", which Grafana's chart looks for.
   dashboards: {enabled: false, labels: {}}
 
+# For all objects, including pods and Jobs. A value for one kind of object overrides them.
+commonLabels: {}
+commonAnnotations: {}
+
 # For every pod.
 podTemplate:
   labels: {}
@@ -124,8 +143,7 @@ podTemplate:
   tolerations: []
   affinity: {}             # empty: pods of the same component prefer different nodes
   priorityClassName: ""
-  # Other settings for all programs, for example internal networks that webhooks may reach:
-  # [{name: CHAT_WEBHOOK_NETWORKS, value: 10.20.0.0/16}].
+  # Other settings for all programs: [{name: CHAT_LOG_FORMAT, value: json}].
   env: []
 serviceAccount:
   annotations: {}

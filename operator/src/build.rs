@@ -20,11 +20,11 @@ mod service;
 mod service_accounts;
 
 pub use deployments::Deployments;
-pub(crate) use meta::checksum;
 pub use meta::{
     CHECKSUM, COMPONENT, Component, MANAGER, SETTINGS_CHECKSUM, all_objects_selector, selector,
     system_labels, system_objects_selector,
 };
+pub(crate) use meta::{checksum, common as common_metadata};
 pub use pod::{ADMIN_PORT, API_PORT_NAME};
 pub use service::service_url;
 

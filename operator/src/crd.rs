@@ -32,7 +32,7 @@ pub use backends::{
 };
 pub use exposure::{
     Exposure, ExposureType, HttpRoute, Ingress, Monitoring, NetworkPolicy, ParentReference,
-    PodMonitor, Service,
+    PodMonitor, Service, ServiceType,
 };
 pub use maintenance::{MaintenanceWindow, Weekday};
 pub use pods::{
@@ -45,6 +45,7 @@ pub use workers::{Audit, QueueScaling, Reconciliation, Role, Worker, Workers};
 
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Desired state of the system. Only version and the references to the four servers are required.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -170,6 +171,13 @@ pub struct ChatSystemSpec {
     /// The workers, which store and index data.
     #[serde(default)]
     pub workers: Workers,
+    /// Internal networks that webhooks may reach, also by http, such as 10.20.0.0/16. Every tenant can send requests to them. Empty: only public addresses, by https.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 64),
+        inner(length(max = 49), regex(pattern = r"^[0-9a-fA-F:.]+(/[0-9]{1,3})?$"))
+    )]
+    pub webhook_networks: Vec<String>,
     /// The CronJob that folds counts, purges deleted data and explains gaps.
     #[serde(default)]
     pub reconciliation: Reconciliation,
@@ -188,6 +196,14 @@ pub struct ChatSystemSpec {
     /// Metrics collection.
     #[serde(default)]
     pub monitoring: Monitoring,
+    /// Labels of all objects that the operator creates, including pods and Jobs. A field for one kind of object overrides them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(transform = reserved::restrict_keys)]
+    pub common_labels: BTreeMap<String, String>,
+    /// Annotations of the same objects.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(transform = reserved::restrict_keys)]
+    pub common_annotations: BTreeMap<String, String>,
     /// Settings for all pods.
     #[serde(default)]
     pub pod_template: PodTemplate,

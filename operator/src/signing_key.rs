@@ -3,7 +3,7 @@
 //! That Secret is not a child like the others: a new key would make all tokens invalid. So it is never written again, and it has
 //! no owner: like the data, it stays when the ChatSystem is deleted, and the next one with this name uses it.
 
-use crate::build::system_labels;
+use crate::build::{common_metadata, system_labels};
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey};
 use crate::validate::{SecretFacts, Secrets};
 use chat::clock;
@@ -61,8 +61,7 @@ pub async fn create(client: &Client, resource: &ChatSystem) -> Result<(), kube::
     let secret = Secret {
         metadata: ObjectMeta {
             name: Some(secret_name(resource)),
-            labels: Some(labels.into()),
-            ..ObjectMeta::default()
+            ..common_metadata(&resource.spec, labels.into())
         },
         string_data: Some([(KEY.to_owned(), key)].into()),
         ..Secret::default()

@@ -266,7 +266,8 @@ pub fn external_url(resource: &ChatSystem) -> Option<String> {
         }
     };
     let scheme = if is_encrypted { "https" } else { "http" };
-    Some(format!("{scheme}://{host}"))
+    let path = exposure.path.as_deref().unwrap_or_default();
+    Some(format!("{scheme}://{host}{path}"))
 }
 
 #[cfg(test)]

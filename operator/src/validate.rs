@@ -14,6 +14,7 @@ use crate::crd::{
     ChatSystem, ChatSystemSpec, ExposureType, RESERVED_PREFIXES, Role, SECRETS_VOLUME, SecretKey,
 };
 use crate::signing_key;
+use chat::model::Network;
 use kube::ResourceExt;
 use std::collections::BTreeMap;
 
@@ -105,6 +106,7 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
     invalid.extend(invalid_name(&name));
     invalid.extend(invalid_bounds(spec));
     invalid.extend(invalid_exposure(spec));
+    invalid.extend(invalid_networks(spec));
     invalid.extend(reserved_keys(spec));
     invalid.extend(reserved_volume(spec));
     invalid.extend(environment::invalid_settings(spec));
@@ -187,6 +189,16 @@ fn invalid_exposure(spec: &ChatSystemSpec) -> Vec<InvalidField> {
     invalid
 }
 
+fn invalid_networks(spec: &ChatSystemSpec) -> Vec<InvalidField> {
+    let invalid = |(index, network): (usize, &String)| {
+        let problem = Network::parse(network).err()?;
+        let field = format!("spec.webhookNetworks[{index}]");
+        Some(invalid_field(field, format!("{network} is {problem}")))
+    };
+    let networks = spec.webhook_networks.iter().enumerate();
+    networks.filter_map(invalid).collect()
+}
+
 fn reserved_volume(spec: &ChatSystemSpec) -> Option<InvalidField> {
     let mut volumes = spec.pod_template.volumes.iter();
     let index = volumes.position(|volume| volume.name == SECRETS_VOLUME)?;
@@ -205,6 +217,8 @@ fn reserved_keys(spec: &ChatSystemSpec) -> Vec<InvalidField> {
             .any(|prefix| key.starts_with(prefix))
     };
     [
+        ("spec.commonLabels", &spec.common_labels),
+        ("spec.commonAnnotations", &spec.common_annotations),
         ("spec.podTemplate.labels", &template.labels),
         ("spec.podTemplate.annotations", &template.annotations),
         ("spec.service.annotations", &spec.service.annotations),

@@ -2,7 +2,7 @@
 
 use e2e::kubernetes::{Children, Installer, System, repository};
 use e2e::tour;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs::DirEntry;
 use std::path::Path;
 
@@ -42,8 +42,30 @@ fn files(directory: &str) -> Vec<String> {
 #[ignore = "needs the cluster of `make e2e-long`"]
 async fn the_operator_and_the_chart_create_the_same_objects() {
     let system = System::installed().await;
-    let sample = repository("operator/tests/children/ten-lines.yaml");
-    let sample = std::fs::read_to_string(sample).unwrap();
+    assert_same_objects(&system, &json!({}));
+    let host = "chat.example.com";
+    let settings = json!({
+        "commonLabels": { "team": "chat" },
+        "commonAnnotations": { "example.com/owner": "chat" },
+        "service": { "type": "NodePort" },
+        "exposure": { "type": "Ingress", "host": host, "additionalHosts": ["www.example.com"], "path": "/chat" },
+        "api": { "page": true, "corsOrigins": ["https://app.example.com"] },
+        "webhookNetworks": ["10.20.0.0/16"],
+    });
+    assert_same_objects(&system, &settings);
+}
+
+/// Compares the objects for the ten-line sample with further settings, which are both fields and values.
+fn assert_same_objects(system: &System, settings: &Value) {
+    let sample = repository("examples/ten-lines.yaml");
+    let patch = format!("--patch={}", json!({ "spec": settings }));
+    let local = ["patch", "--local", "--type=merge", "--output=json", EMPTY];
+    let sample = system.kubectl(&[&local[..], &[&patch, "--filename", &sample]].concat());
+    let render = "exec --stdin deployment/chat-operator -- chat-operator render -f -";
+    let sample = system.kubectl_with(&sample, &render.split(' ').collect::<Vec<_>>());
+    let further = tempfile::NamedTempFile::new().expect("a file can be created");
+    std::fs::write(&further, settings.to_string()).expect("the file can be written");
+    let further = format!("--values={}", further.path().display());
     let chart = repository("charts/chat-system");
     let values = format!("{chart}/ci/ten-lines-values.yaml");
     let template = [
@@ -53,16 +75,18 @@ async fn the_operator_and_the_chart_create_the_same_objects() {
         "--skip-tests",
         "--values",
         &values,
+        &further,
     ];
     let by_chart = system.helm(&[&template[..], &[EMPTY]].concat());
     // The labels of the creator, the deadline of a rollout, the migration, which is an init container or a Job, and what tells
-    // the operator whether pods have the current settings.
+    // the operator whether pods have the current settings. The port on the nodes is random.
     let differing_fields = [
         "app.kubernetes.io/managed-by",
         "app.kubernetes.io/version",
         "chatsystem.io/settings-checksum",
         "helm.sh/chart",
         "initContainers",
+        "nodePort",
         "progressDeadlineSeconds",
     ];
     let [mut by_operator, mut by_chart] = [sample, by_chart]

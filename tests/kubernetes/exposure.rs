@@ -1,5 +1,6 @@
-//! A system is exposed by an HTTPRoute of the Gateway API instead of an Ingress, and then by an Ingress again. The
-//! HTTPRoute is requested before the cluster knows this kind. The operator checks once a minute which kinds there are.
+//! A system is exposed under a path on several hosts, or by an HTTPRoute of the Gateway API instead of an Ingress, and then by
+//! an Ingress again. The HTTPRoute is requested before the cluster knows this kind. The operator checks once a minute which
+//! kinds there are.
 
 use e2e::kubernetes::{System, fetched};
 use e2e::tour;
@@ -50,6 +51,22 @@ async fn an_http_route_replaces_the_ingress_and_the_other_way_round() {
     println!(
         "found: the HTTPRoute existed after {route_seconds} s, the Ingress again after {ingress_seconds} s"
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the cluster of `make e2e-long`"]
+async fn the_tour_works_under_a_path_on_every_host() {
+    let system = System::installed().await;
+    let revision = system.revision("acme-api");
+    let exposure = json!({ "additionalHosts": [HOST], "path": "/chat" });
+    system.patch(&json!({ "spec": { "exposure": exposure } }).to_string());
+    system.wait_for_rollout("acme-api", &revision).await;
+    system.wait_until_ready().await;
+    for host in ["localhost", HOST] {
+        system.wait_for_status(host, 404).await;
+        let key = system.addresses().admin_key.as_deref();
+        tour::run_at(&format!("http://{host}/chat"), key).await;
+    }
 }
 
 /// Waits until the operator has created one object and deleted the other. Returns the seconds.

@@ -6,7 +6,7 @@ image:
   pullSecrets: [{name: registry}]
 watchNamespaces: [default, kube-public]
 rbac: {secretNames: [acme-mysql, acme-redis]}
-definition: {annotations: {example.com/owner: chat}}
+definition: {annotations: {example.com/reviewed: "yes"}}
 logLevel: info,kube=debug
 logFormat: human
 resources: {requests: {cpu: 50m}}
@@ -14,6 +14,8 @@ networkPolicy:
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   egressPorts: [443]
 podMonitor: {enabled: true, labels: {release: kube-prometheus-stack}}
+commonLabels: {app.kubernetes.io/part-of: shop}
+commonAnnotations: {example.com/owner: messaging}
 podTemplate:
   labels: {team: chat}
   annotations: {example.com/a: b}

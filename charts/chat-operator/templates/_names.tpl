@@ -15,17 +15,30 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "chat-operator.metadataOf" (dict "root" . "name" .Release.Name "namespace" .Release.Namespace) }}
 {{- end }}
 
-{{- /* Takes root, name, namespace (none for cluster-scoped objects) and labels (optional). */}}
+{{- /* Takes root, name, namespace (none for cluster-scoped objects) and optionally labels and annotations. */}}
 {{- define "chat-operator.metadataOf" -}}
 name: {{ .name }}
 {{- with .namespace }}
 namespace: {{ . | quote }}
 {{- end }}
+{{ include "chat-operator.labelsAndAnnotations" (dict "root" .root "annotations" .annotations
+      "labels" (merge (include "chat-operator.labels" .root | fromYaml) (.labels | default dict))) }}
+{{- end }}
+
+{{- /* The labels and annotations of an object or a template. Takes root, labels and annotations, which override the common ones. */}}
+{{- define "chat-operator.labelsAndAnnotations" -}}
 labels:
-  {{- with .labels }}
+  {{- merge dict .labels (.root.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- with merge dict (.annotations | default dict) (.root.Values.commonAnnotations | default dict) }}
+annotations:
   {{- toYaml . | nindent 2 }}
-  {{- end }}
-  {{- include "chat-operator.labels" .root | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* The annotations of a Job of `helm test`. */}}
+{{- define "chat-operator.testHook" -}}
+helm.sh/hook: test
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
 {{- /* The part of the pod specification that the operator and its test have in common. */}}

@@ -5,15 +5,16 @@ when the chart is uninstalled.
 */}}
 {{- with .Values.definition }}
 {{- if .enabled }}
-{{- $annotations := merge (dict "helm.sh/resource-policy" "keep") .annotations | toYaml | nindent 4 }}
-{{- $labels := dict "app.kubernetes.io/name" "chatsystem" "app.kubernetes.io/managed-by" "Helm" | toYaml | nindent 4 }}
+{{- $added := include "chat-operator.labelsAndAnnotations" (dict "root" $
+      "labels" (dict "app.kubernetes.io/name" "chatsystem" "app.kubernetes.io/managed-by" "Helm")
+      "annotations" (merge (dict "helm.sh/resource-policy" "keep") .annotations)) | indent 2 }}
 {{- range $.Files.Get "chatsystem.yaml" | splitList "\n---\n" }}
 {{- $metadata := regexFind "(?m)^metadata:\n  name: .*\n" . }}
 {{- if not $metadata }}
 {{- fail "a definition has other metadata than this template knows" }}
 {{- end }}
 ---
-{{ . | replace $metadata (printf "%s  annotations:%s\n  labels:%s\n" $metadata $annotations $labels) }}
+{{ . | replace $metadata (printf "%s%s\n" $metadata $added) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -11,15 +11,8 @@ spec:
       {{- include "chat-operator.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- with .Values.podTemplate.labels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-        {{- include "chat-operator.labels" . | nindent 8 }}
-      {{- with .Values.podTemplate.annotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "chat-operator.labelsAndAnnotations" (dict "root" . "annotations" .Values.podTemplate.annotations
+            "labels" (merge (include "chat-operator.labels" . | fromYaml) (.Values.podTemplate.labels | default dict))) | nindent 6 }}
     spec:
       serviceAccountName: {{ .Release.Name }}
       automountServiceAccountToken: true
@@ -52,10 +45,7 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "chat-operator.metadata" . | nindent 2 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "chat-operator.metadataOf" (dict "root" . "name" .Release.Name "namespace" .Release.Namespace
+        "annotations" .Values.serviceAccount.annotations) | nindent 2 }}
 # The operator's pod sets this to true for itself.
 automountServiceAccountToken: false

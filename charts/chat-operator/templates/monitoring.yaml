@@ -4,6 +4,7 @@ have the same template; chat-operator also has rules and a dashboard for the ope
 */}}
 {{- $labels := dict "app.kubernetes.io/name" "chatsystem" "app.kubernetes.io/instance" .Release.Name
       "app.kubernetes.io/managed-by" "Helm" "helm.sh/chart" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- $common := .Values.commonLabels | default dict }}
 {{- with .Values.monitoring.rules }}
 {{- if and .enabled ($.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule") }}
 {{- range $path, $rules := $.Files.Glob "monitoring/*/rules.yaml" }}
@@ -14,7 +15,11 @@ metadata:
   name: {{ $.Release.Name }}-{{ base (dir $path) }}
   namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- merge (deepCopy $labels) $.Values.monitoring.rules.labels | toYaml | nindent 4 }}
+    {{- merge (deepCopy $labels) $.Values.monitoring.rules.labels $common | toYaml | nindent 4 }}
+  {{- with $.Values.commonAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   {{- $.Files.Get $path | replace "https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks" (trimSuffix "/" $.Values.monitoring.rules.runbooks) | nindent 2 }}
 {{- end }}
@@ -30,7 +35,11 @@ metadata:
   name: {{ $.Release.Name }}-dashboard-{{ base $path | trimSuffix ".json" }}
   namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- merge (dict "grafana_dashboard" "1") $labels $.Values.monitoring.dashboards.labels | toYaml | nindent 4 }}
+    {{- merge (dict "grafana_dashboard" "1") $labels $.Values.monitoring.dashboards.labels $common | toYaml | nindent 4 }}
+  {{- with $.Values.commonAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 data:
   chatsystem-{{ base $path }}: |
     {{- $.Files.Get $path | nindent 4 }}

@@ -17,13 +17,21 @@ api:
   auth: {adminKeySecretRef: {name: admin, key: key}, signingKeySecretRef: {name: signing, key: key}}
   rateLimit: {enabled: false}
   trustedProxies: 1
+  page: true
+  corsOrigins: [https://app.example.com, "http://localhost:3000"]
   env: [{name: CHAT_LOG_FORMAT, value: json}]
 workers:
   messages: {replicas: null, resources: {requests: {cpu: 500m}}, env: [{name: CHAT_LOG_FORMAT, value: json}]}
 audit: {suspend: true}
+webhookNetworks: [10.20.0.0/16, "fd00::/8"]
+commonLabels: {app.kubernetes.io/part-of: shop}
+commonAnnotations: {example.com/owner: messaging}
+service: {type: LoadBalancer, annotations: {example.com/pool: public}}
 exposure:
   type: Ingress
   host: chat.example.com
+  additionalHosts: [www.example.com]
+  path: /chat
   ingress: {className: traefik, tlsSecretName: chat-example-com, annotations: {example.com/a: b}}
 networkPolicy:
   apiFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress}}}]
@@ -39,5 +47,5 @@ podTemplate:
   tolerations: [{key: chat, operator: Exists}]
   affinity: {podAntiAffinity: {}}
   priorityClassName: chat
-  env: [{name: CHAT_WEBHOOK_NETWORKS, value: 10.20.0.0/16}]
+  env: [{name: CHAT_LOG_FORMAT, value: human}]
 serviceAccount: {annotations: {example.com/role: chat}}

@@ -11,17 +11,10 @@ for Deployments, whose pods have ports and probes, and false for Jobs.
 {{- $labels = merge dict $labels (dict "sidecar.istio.io/inject" "false") }}
 {{- $annotations = merge dict $annotations (dict "linkerd.io/inject" "disabled") }}
 {{- end }}
+{{- $checksum := dict "chatsystem.io/checksum" (include "chat-system.settings" .root | sha256sum | trunc 8) }}
 metadata:
-  labels:
-    {{- with $labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- include "chat-system.labels" . | nindent 4 }}
-  annotations:
-    chatsystem.io/checksum: {{ include "chat-system.settings" .root | sha256sum | trunc 8 | quote }}
-    {{- with $annotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "chat-system.labelsAndAnnotations" (dict "root" .root "release" .release "component" .component
+        "labels" $labels "annotations" (merge $checksum $annotations)) | nindent 2 }}
 spec:
   serviceAccountName: {{ .release }}-{{ eq .component "api" | ternary "api" "worker" }}
   automountServiceAccountToken: false

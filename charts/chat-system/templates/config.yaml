@@ -8,6 +8,16 @@ CHAT_TRUSTED_PROXIES: {{ kindIs "invalid" .Values.api.trustedProxies | ternary (
 {{- with .Values.api.rateLimit }}
 CHAT_RATE_LIMIT: {{ .enabled | ternary (printf "general=%v/s,create=%v/s" .requestsPerSecond .createsPerSecond) "off" | quote }}
 {{- end }}
+CHAT_PAGE: {{ .Values.api.page | ternary "on" "off" | quote }}
+{{- with .Values.exposure.path }}
+CHAT_PATH_PREFIX: {{ quote . }}
+{{- end }}
+{{- with .Values.api.corsOrigins }}
+CHAT_CORS_ORIGINS: {{ join "," . | quote }}
+{{- end }}
+{{- with .Values.webhookNetworks }}
+CHAT_WEBHOOK_NETWORKS: {{ join "," . | quote }}
+{{- end }}
 CHAT_LOG: {{ .Values.logLevel | lower | quote }}
 {{- $insecure := list }}
 {{- range $server := list "mysql" "rabbitmq" "redis" "elasticsearch" }}

@@ -18,8 +18,7 @@ spec:
   failedJobsHistoryLimit: 1
   jobTemplate:
     metadata:
-      labels:
-        {{- include "chat-system.labels" $pod | nindent 8 }}
+      {{- include "chat-system.labelsAndAnnotations" $pod | nindent 6 }}
     spec:
       # No retries: the next scheduled run takes their place.
       backoffLimit: 0

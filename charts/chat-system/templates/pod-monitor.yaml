@@ -1,13 +1,10 @@
-{{- $context := dict "root" . "release" .Release.Name "name" .Release.Name -}}
+{{- $context := dict "root" . "release" .Release.Name "name" .Release.Name "labels" .Values.monitoring.podMonitor.labels -}}
 {{- with .Values.monitoring.podMonitor }}
 {{- if and .enabled ($.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   {{- include "chat-system.metadata" $context | nindent 2 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
 spec:
   selector:
     matchLabels:

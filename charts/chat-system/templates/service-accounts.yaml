@@ -4,10 +4,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "chat-system.metadata" (dict "root" $ "release" $.Release.Name "name" (printf "%s-%s" $.Release.Name .)) | nindent 2 }}
-  {{- with $.Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "chat-system.metadata" (dict "root" $ "release" $.Release.Name "name" (printf "%s-%s" $.Release.Name .)
+        "annotations" $.Values.serviceAccount.annotations) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}

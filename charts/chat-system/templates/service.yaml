@@ -2,38 +2,42 @@
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "chat-system.metadata" $context | nindent 2 }}
+  {{- include "chat-system.metadata" (merge (dict "annotations" .Values.service.annotations) $context) | nindent 2 }}
 spec:
+  type: {{ .Values.service.type }}
+  {{- if eq .Values.service.type "LoadBalancer" }}
+  # Otherwise nodes replace the addresses of clients, and all clients share a rate limit.
+  externalTrafficPolicy: Local
+  {{- end }}
   selector:
     {{- include "chat-system.selector" $context | nindent 4 }}
   ports:
     - {name: http, port: 80, targetPort: http, protocol: TCP, appProtocol: http}
 {{- with .Values.exposure }}
 {{- if eq .type "Ingress" }}
+{{- $hosts := prepend (.additionalHosts | default list) .host | uniq }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  {{- include "chat-system.metadata" $context | nindent 2 }}
-  {{- with .ingress.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "chat-system.metadata" (merge (dict "annotations" .ingress.annotations) $context) | nindent 2 }}
 spec:
   {{- with .ingress.className }}
   ingressClassName: {{ . }}
   {{- end }}
   {{- with .ingress.tlsSecretName }}
   tls:
-    - {hosts: [{{ $.Values.exposure.host | quote }}], secretName: {{ . }}}
+    - {hosts: {{ toJson $hosts }}, secretName: {{ . }}}
   {{- end }}
   rules:
-    - host: {{ .host | quote }}
+    {{- range $hosts }}
+    - host: {{ quote . }}
       http:
         paths:
-          - path: /
+          - path: {{ $.Values.exposure.path | default "/" }}
             pathType: Prefix
             backend: {service: {name: {{ $context.name }}, port: {name: http}}}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.api.autoscaling }}

@@ -87,7 +87,11 @@ pub(super) fn build(
         owners.retain(|owner| !has_name_of(owner, resource));
         owners.push(own);
     }
+    for (label, value) in system.spec.common_labels.clone() {
+        secret.labels_mut().insert(label, value);
+    }
     let annotations = secret.annotations_mut();
+    annotations.extend(system.spec.common_annotations.clone());
     annotations.insert(APPLICATION.to_owned(), full_name(resource));
     if let Some(rotation) = resource.annotations().get(ROTATE_KEY) {
         annotations.insert(ROTATE_KEY.to_owned(), rotation.clone());
@@ -161,6 +165,16 @@ mod tests {
             token: "01TOKEN".to_owned(),
             key: key.to_owned(),
         }
+    }
+
+    #[test]
+    fn a_secret_has_the_common_labels_and_annotations_of_its_system() {
+        let sample = include_str!("../../../examples/full.yaml");
+        let system = crate::manifest::read(sample).unwrap().remove(0);
+        let credentials = new_credentials("cs_a_secret");
+        let secret = super::build(&resource(None), &system, None, credentials);
+        assert_eq!(secret.labels()["app.kubernetes.io/part-of"], "shop");
+        assert_eq!(secret.annotations()["example.com/owner"], "messaging");
     }
 
     #[test]

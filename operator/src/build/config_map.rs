@@ -38,6 +38,10 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         ("CHAT_NUMBERING", numbering(spec.numbering.mode).to_owned()),
         ("CHAT_AUTH_MODE", "keys".to_owned()),
         ("CHAT_TRUSTED_PROXIES", trusted_proxies(spec).to_string()),
+        (
+            "CHAT_PAGE",
+            if spec.api.page { "on" } else { "off" }.to_owned(),
+        ),
         ("CHAT_RATE_LIMIT", rate_limit(&spec.api.rate_limit)),
         (
             "CHAT_EXPECTED_REPLICAS",
@@ -45,10 +49,16 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         ),
         ("CHAT_LOG", log_level(spec.log_level).to_owned()),
     ]);
-    let plaintext = plaintext_servers(spec);
-    if !plaintext.is_empty() {
-        settings.insert("CHAT_TLS_INSECURE", plaintext.join(","));
-    }
+    let optional = [
+        ("CHAT_TLS_INSECURE", plaintext_servers(spec).join(",")),
+        (
+            "CHAT_PATH_PREFIX",
+            spec.exposure.path.clone().unwrap_or_default(),
+        ),
+        ("CHAT_CORS_ORIGINS", spec.api.cors_origins.join(",")),
+        ("CHAT_WEBHOOK_NETWORKS", spec.webhook_networks.join(",")),
+    ];
+    settings.extend(optional.into_iter().filter(|(_, value)| !value.is_empty()));
     settings
         .into_iter()
         .map(|(name, value)| (name.to_owned(), value))

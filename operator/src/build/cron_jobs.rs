@@ -6,7 +6,6 @@ use super::pod;
 use crate::validate::System;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, JobSpec, JobTemplateSpec};
 use k8s_openapi::api::core::v1::Container;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 /// A run that could not start within this time is skipped. Without this limit, a CronJob that missed more
 /// than 100 starts would never start again.
@@ -64,10 +63,7 @@ fn cron_job(system: &System, task: &Task<'_>) -> CronJob {
             successful_jobs_history_limit: Some(1),
             failed_jobs_history_limit: Some(1),
             job_template: JobTemplateSpec {
-                metadata: Some(ObjectMeta {
-                    labels: Some(meta::labels(system, Some(task.component))),
-                    ..ObjectMeta::default()
-                }),
+                metadata: Some(meta::of_template(system, task.component)),
                 spec: Some(JobSpec {
                     template,
                     // No retries: the next scheduled run takes their place.

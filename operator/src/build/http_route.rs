@@ -15,11 +15,15 @@ pub(super) fn build(system: &System) -> Option<DynamicObject> {
     };
     let backend =
         json!({ "name": Component::Api.object_name(&system.name), "port": service::PORT });
+    let mut rule = json!({ "backendRefs": [backend] });
+    if let Some(path) = &exposure.path {
+        rule["matches"] = json!([{ "path": { "type": "PathPrefix", "value": path } }]);
+    }
     let mut object = DynamicObject::new("", &Kind::HTTPRoute.resource()).data(json!({
         "spec": {
             "parentRefs": route.parent_refs,
-            "hostnames": exposure.host.as_slice(),
-            "rules": [{ "backendRefs": [backend] }],
+            "hostnames": exposure.hosts(),
+            "rules": [rule],
         },
     }));
     object.metadata = meta::of_component(system, Component::Api);

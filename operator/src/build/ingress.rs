@@ -16,10 +16,10 @@ pub(super) fn build(system: &System) -> Option<Ingress> {
     }
     let settings = exposure.ingress.clone().unwrap_or_default();
     let mut metadata = meta::of_component(system, Component::Api);
-    metadata.annotations = Some(settings.annotations).filter(|map| !map.is_empty());
+    meta::extend(&mut metadata.annotations, &settings.annotations);
     let tls = settings.tls_secret_name.map(|secret| {
         vec![IngressTLS {
-            hosts: exposure.host.clone().map(|host| vec![host]),
+            hosts: Some(exposure.hosts()),
             secret_name: Some(secret),
         }]
     });
@@ -33,21 +33,22 @@ pub(super) fn build(system: &System) -> Option<Ingress> {
         }),
         resource: None,
     };
+    let rule = |host| IngressRule {
+        host: Some(host),
+        http: Some(HTTPIngressRuleValue {
+            paths: vec![HTTPIngressPath {
+                path: Some(exposure.path.as_deref().unwrap_or("/").to_owned()),
+                path_type: "Prefix".to_owned(),
+                backend: backend.clone(),
+            }],
+        }),
+    };
     Some(Ingress {
         metadata,
         spec: Some(IngressSpec {
             ingress_class_name: settings.class_name,
             tls,
-            rules: Some(vec![IngressRule {
-                host: exposure.host.clone(),
-                http: Some(HTTPIngressRuleValue {
-                    paths: vec![HTTPIngressPath {
-                        path: Some("/".to_owned()),
-                        path_type: "Prefix".to_owned(),
-                        backend,
-                    }],
-                }),
-            }]),
+            rules: Some(exposure.hosts().into_iter().map(rule).collect()),
             default_backend: None,
         }),
         status: None,

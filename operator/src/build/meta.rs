@@ -1,6 +1,6 @@
-//! Names, labels and owner references of the children.
+//! Names, labels, annotations and owner references of the children.
 
-use crate::crd::{ChatSystem, Role};
+use crate::crd::{ChatSystem, ChatSystemSpec, Role};
 use crate::validate::System;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::Resource;
@@ -83,9 +83,29 @@ fn meta(system: &System, name: String, labels: BTreeMap<String, String>) -> Obje
     ObjectMeta {
         name: Some(name),
         namespace: Some(system.namespace.clone()),
-        labels: Some(labels),
         owner_references: owner(system).map(|owner| vec![owner]),
-        ..ObjectMeta::default()
+        ..common(&system.spec, labels)
+    }
+}
+
+/// Metadata of the template of a pod or a Job.
+pub(super) fn of_template(system: &System, component: Component) -> ObjectMeta {
+    common(&system.spec, labels(system, Some(component)))
+}
+
+/// Metadata with these labels, and the labels and annotations that the specification gives to every object.
+pub(crate) fn common(spec: &ChatSystemSpec, labels: BTreeMap<String, String>) -> ObjectMeta {
+    let mut metadata = ObjectMeta::default();
+    extend(&mut metadata.labels, &spec.common_labels);
+    extend(&mut metadata.labels, &labels);
+    extend(&mut metadata.annotations, &spec.common_annotations);
+    metadata
+}
+
+/// Adds labels or annotations, which replace those with the same keys.
+pub(super) fn extend(map: &mut Option<BTreeMap<String, String>>, added: &BTreeMap<String, String>) {
+    if !added.is_empty() {
+        map.get_or_insert_default().extend(added.clone());
     }
 }
 
@@ -100,7 +120,7 @@ fn owner(system: &System) -> Option<OwnerReference> {
     })
 }
 
-/// The labels of an object. Pods also have those in `spec.podTemplate`.
+/// The operator's own labels of an object.
 pub(super) fn labels(system: &System, component: Option<Component>) -> BTreeMap<String, String> {
     let mut labels = selector_labels(&system.name, component);
     labels.insert(MANAGED_BY.to_owned(), MANAGER.to_owned());

@@ -44,7 +44,7 @@ pub(super) fn build(system: &System) -> Job {
     let mut metadata = meta::of_component_named(system, component, name);
     if system.has_read_secrets() {
         let checksum = (CHECKSUM.to_owned(), checksum(system));
-        metadata.annotations = Some([checksum].into());
+        meta::extend(&mut metadata.annotations, &[checksum].into());
     }
     Job {
         metadata,
@@ -65,6 +65,7 @@ fn checksum(system: &System) -> String {
     meta::checksum(&(
         (&spec.version, &spec.image, spec.adopt_database),
         (&spec.pod_template, &spec.workers.resources),
+        (&spec.common_labels, &spec.common_annotations),
         pod::references(system, Component::Migrate),
         (system.checksum(url), authority),
     ))

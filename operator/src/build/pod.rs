@@ -12,7 +12,6 @@ use k8s_openapi::api::core::v1::{
     PodSpec, PodTemplateSpec, ResourceRequirements, SeccompProfile, SecurityContext,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use std::collections::BTreeMap;
 
 pub(super) use files::{checksums, references};
@@ -37,19 +36,16 @@ pub(super) fn template(
 ) -> PodTemplateSpec {
     let template = &system.spec.pod_template;
     let placement = placement(system, component);
-    let (mut labels, mut annotations) = match component {
-        Component::Api | Component::Worker(_) => Default::default(),
-        Component::Migrate | Component::Reconcile | Component::Audit => without_sidecars(),
-    };
-    labels.extend(template.labels.clone());
-    labels.extend(meta::labels(system, Some(component)));
-    annotations.extend(template.annotations.clone());
+    let mut metadata = meta::of_template(system, component);
+    if !Component::WITH_DEPLOYMENT.contains(&component) {
+        let (labels, annotations) = without_sidecars();
+        meta::extend(&mut metadata.labels, &labels);
+        meta::extend(&mut metadata.annotations, &annotations);
+    }
+    meta::extend(&mut metadata.labels, &template.labels);
+    meta::extend(&mut metadata.annotations, &template.annotations);
     PodTemplateSpec {
-        metadata: Some(ObjectMeta {
-            labels: Some(labels),
-            annotations: Some(annotations).filter(|map| !map.is_empty()),
-            ..ObjectMeta::default()
-        }),
+        metadata: Some(metadata),
         spec: Some(PodSpec {
             init_containers: none_if_empty(template.init_containers.clone()),
             containers: vec![complete_container(system, component, container, env)],
@@ -87,7 +83,7 @@ pub(super) fn placement(system: &System, component: Component) -> Placement {
 }
 
 /// The labels and annotations by which Istio and Linkerd leave a pod alone. Their sidecars would keep running after the program
-/// has ended, and the Job would never end. Users can override them.
+/// has ended, and the Job would never end. `spec.podTemplate` can override them.
 fn without_sidecars() -> (BTreeMap<String, String>, BTreeMap<String, String>) {
     let pair = |name: &str, value: &str| BTreeMap::from([(name.to_owned(), value.to_owned())]);
     (

@@ -26,10 +26,9 @@ pub(super) fn build(system: &System) -> Option<DynamicObject> {
         },
     }));
     object.metadata = meta::of_system(system, system.name.clone());
-    let labels = object.metadata.labels.get_or_insert_default();
-    for (label, value) in &monitor.labels {
-        labels.entry(label.clone()).or_insert_with(|| value.clone());
-    }
+    let mut labels = monitor.labels.clone();
+    labels.extend(meta::labels(system, None));
+    meta::extend(&mut object.metadata.labels, &labels);
     Some(object)
 }
 

@@ -2,7 +2,7 @@
 
 use super::meta::{self, Component};
 use super::pod;
-use crate::crd::ChatSystem;
+use crate::crd::{ChatSystem, ServiceType};
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -20,12 +20,18 @@ pub fn service_url(system: &ChatSystem) -> String {
 
 pub(super) fn build(system: &System) -> Service {
     let mut metadata = meta::of_component(system, Component::Api);
-    let annotations = system.spec.service.annotations.clone();
-    metadata.annotations = Some(annotations).filter(|map| !map.is_empty());
+    meta::extend(&mut metadata.annotations, &system.spec.service.annotations);
+    let (type_, traffic_policy) = match system.spec.service.type_ {
+        ServiceType::ClusterIP => ("ClusterIP", None),
+        ServiceType::NodePort => ("NodePort", None),
+        // Otherwise nodes replace the addresses of clients, and all clients share a rate limit.
+        ServiceType::LoadBalancer => ("LoadBalancer", Some("Local".to_owned())),
+    };
     Service {
         metadata,
         spec: Some(ServiceSpec {
-            type_: Some("ClusterIP".to_owned()),
+            type_: Some(type_.to_owned()),
+            external_traffic_policy: traffic_policy,
             selector: meta::pod_selector(system, Some(Component::Api)).match_labels,
             ports: Some(vec![ServicePort {
                 name: Some(pod::API_PORT_NAME.to_owned()),

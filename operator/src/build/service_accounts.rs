@@ -8,7 +8,7 @@ pub(super) fn build(system: &System) -> Vec<ServiceAccount> {
     let annotations = &system.spec.service_account.annotations;
     let account = |name: String| {
         let mut metadata = meta::of_system(system, name);
-        metadata.annotations = Some(annotations.clone()).filter(|map| !map.is_empty());
+        meta::extend(&mut metadata.annotations, annotations);
         ServiceAccount {
             metadata,
             automount_service_account_token: Some(false),

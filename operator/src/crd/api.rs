@@ -38,6 +38,16 @@ pub struct Api {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 10))]
     pub trusted_proxies: Option<i32>,
+    /// If true, the API serves the web page on which people use the chat.
+    #[serde(default)]
+    pub page: bool,
+    /// Origins whose pages may call the API, such as https://app.example.com. Empty: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 64),
+        inner(length(max = 300), regex(pattern = r"^https?://[-A-Za-z0-9._:\[\]]+$"))
+    )]
+    pub cors_origins: Vec<String>,
     /// CPU and memory of a pod. Absent: requests of 100m and 128Mi, a limit of 512Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
@@ -58,6 +68,8 @@ impl Default for Api {
             auth: Auth::default(),
             rate_limit: RateLimit::default(),
             trusted_proxies: None,
+            page: false,
+            cors_origins: Vec::new(),
             resources: None,
             placement: Placement::default(),
             env: Vec::new(),

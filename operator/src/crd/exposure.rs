@@ -7,14 +7,27 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+const HOST: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
+
 /// The Service of the API.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Service {
+    /// ClusterIP, NodePort or LoadBalancer.
+    #[serde(rename = "type")]
+    pub type_: ServiceType,
     /// Annotations of the Service, for load balancers and the like.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(transform = reserved::restrict_keys)]
     pub annotations: BTreeMap<String, String>,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ServiceType {
+    #[default]
+    ClusterIP,
+    NodePort,
+    LoadBalancer,
 }
 
 /// Access to the API from outside the cluster.
@@ -37,17 +50,32 @@ pub struct Exposure {
     pub type_: ExposureType,
     /// Host name of the API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(
-        length(min = 1, max = 253),
-        regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
-    )]
+    #[schemars(length(min = 1, max = 253), regex(pattern = HOST))]
     pub host: Option<String>,
+    /// Further host names of the API. The URL in the status contains only host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 15), inner(length(max = 253), regex(pattern = HOST)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub additional_hosts: Vec<String>,
+    /// Path of the API on these hosts, such as /chat, without a slash at its end. Absent: the API gets all paths.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 200), regex(pattern = r"^(/[-_A-Za-z0-9]+)+$"))]
+    pub path: Option<String>,
     /// Ingress settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ingress: Option<Ingress>,
     /// HTTPRoute settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http_route: Option<HttpRoute>,
+}
+
+impl Exposure {
+    /// All host names of the API, each once.
+    pub fn hosts(&self) -> Vec<String> {
+        let is_other = |host: &&String| Some(*host) != self.host.as_ref();
+        let additional = self.additional_hosts.iter().filter(is_other);
+        self.host.iter().chain(additional).cloned().collect()
+    }
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,7 +94,7 @@ pub struct Ingress {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class_name: Option<String>,
-    /// The Secret with certificate and key for the host. Absent: the controller's default.
+    /// The Secret with certificate and key for all hosts. Absent: the controller's default.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub tls_secret_name: Option<String>,

@@ -6,7 +6,7 @@ use schemars::Schema;
 use serde_json::json;
 
 /// The settings that the operator sets, and the field that each is derived from. Users cannot set them.
-pub const OPERATOR_SETTINGS: [(&str, &str); 21] = [
+pub const OPERATOR_SETTINGS: [(&str, &str); 25] = [
     ("CHAT_LISTEN", "the Service"),
     ("CHAT_ADMIN_LISTEN", "the probes"),
     ("CHAT_MYSQL_URL", "spec.mysql.urlSecretRef"),
@@ -31,6 +31,10 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 21] = [
     ("CHAT_ADMIN_KEY", "spec.api.auth.adminKeySecretRef"),
     ("CHAT_SIGNING_KEY", "spec.api.auth.signingKeySecretRef"),
     ("CHAT_TRUSTED_PROXIES", "spec.api.trustedProxies"),
+    ("CHAT_PATH_PREFIX", "spec.exposure.path"),
+    ("CHAT_PAGE", "spec.api.page"),
+    ("CHAT_CORS_ORIGINS", "spec.api.corsOrigins"),
+    ("CHAT_WEBHOOK_NETWORKS", "spec.webhookNetworks"),
     ("CHAT_RATE_LIMIT", "spec.api.rateLimit"),
     (
         "CHAT_EXPECTED_REPLICAS",
@@ -40,8 +44,14 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 21] = [
 ];
 
 /// The reserved prefixes of labels and annotations. Selectors use such labels, and a change of such an annotation can
-/// cause a rollout.
-pub const RESERVED_PREFIXES: [&str; 2] = ["app.kubernetes.io/", "chatsystem.io/"];
+/// cause a rollout. Other labels of `app.kubernetes.io`, such as `part-of`, are free, because policies often require them.
+pub const RESERVED_PREFIXES: [&str; 5] = [
+    "app.kubernetes.io/name",
+    "app.kubernetes.io/instance",
+    "app.kubernetes.io/component",
+    "app.kubernetes.io/managed-by",
+    "chatsystem.io/",
+];
 
 /// The volume with the Secrets that the programs read.
 pub const SECRETS_VOLUME: &str = "secrets";
@@ -94,8 +104,8 @@ pub(super) fn restrict_keys(schema: &mut Schema) {
     let conditions = RESERVED_PREFIXES.map(|prefix| format!("!key.startsWith('{prefix}')"));
     let rule = format!("self.all(key, {})", conditions.join(" && "));
     let message = format!(
-        "keys that start with {} are reserved",
-        RESERVED_PREFIXES.join(" or ")
+        "keys are reserved if they start with one of {}",
+        RESERVED_PREFIXES.join(", ")
     );
     schema.insert("maxProperties".to_owned(), 64.into());
     schema.insert(

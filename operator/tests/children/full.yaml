@@ -5,10 +5,12 @@ automountServiceAccountToken: false
 metadata:
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/acme-chat
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 ---
@@ -18,10 +20,12 @@ automountServiceAccountToken: false
 metadata:
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/acme-chat
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker
   namespace: chat
 ---
@@ -30,28 +34,38 @@ kind: ConfigMap
 data:
   CHAT_ADMIN_LISTEN: 0.0.0.0:8081
   CHAT_AUTH_MODE: keys
+  CHAT_CORS_ORIGINS: https://app.example.com
   CHAT_EXPECTED_REPLICAS: "10"
   CHAT_KEY_PREFIX: chat
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
   CHAT_NUMBERING: redis
+  CHAT_PAGE: "on"
+  CHAT_PATH_PREFIX: /chat
   CHAT_RATE_LIMIT: general=100/s,create=50/s
   CHAT_TRUSTED_PROXIES: "1"
+  CHAT_WEBHOOK_NETWORKS: 10.20.0.0/16
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-config
   namespace: chat
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-pods
   namespace: chat
 spec:
@@ -103,11 +117,14 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -126,12 +143,15 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: migrate
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
-  name: acme-migrate-b1eeed7a
+    app.kubernetes.io/part-of: shop
+  name: acme-migrate-d3d0394c
   namespace: chat
 spec:
   activeDeadlineSeconds: 86400
@@ -152,12 +172,14 @@ spec:
   template:
     metadata:
       annotations:
+        example.com/owner: messaging
         linkerd.io/inject: disabled
       labels:
         app.kubernetes.io/component: migrate
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         sidecar.istio.io/inject: "false"
         team: messaging
     spec:
@@ -180,8 +202,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         envFrom:
         - configMapRef:
             name: acme-config
@@ -268,11 +288,14 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-chats
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-chats
   namespace: chat
 spec:
@@ -291,12 +314,14 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: fa29e017
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         team: messaging
     spec:
       affinity:
@@ -331,8 +356,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         envFrom:
         - configMapRef:
             name: acme-config
@@ -436,11 +459,14 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-messages
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-messages
   namespace: chat
 spec:
@@ -459,12 +485,14 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: fa29e017
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         team: messaging
     spec:
       affinity:
@@ -499,8 +527,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         envFrom:
         - configMapRef:
             name: acme-config
@@ -604,11 +630,14 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-indexing
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-indexing
   namespace: chat
 spec:
@@ -627,12 +656,14 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: fa29e017
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         team: messaging
     spec:
       affinity:
@@ -667,8 +698,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         envFrom:
         - configMapRef:
             name: acme-config
@@ -772,11 +801,14 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-webhooks
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-webhooks
   namespace: chat
 spec:
@@ -795,12 +827,14 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: fa29e017
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         team: messaging
     spec:
       affinity:
@@ -835,8 +869,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         envFrom:
         - configMapRef:
             name: acme-config
@@ -940,11 +972,14 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -963,12 +998,14 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: fa29e017
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
         team: messaging
     spec:
       affinity:
@@ -1003,8 +1040,6 @@ spec:
           value: /etc/chatsystem/secrets/mysql-ca.pem
         - name: CHAT_LOG_FORMAT
           value: json
-        - name: CHAT_WEBHOOK_NETWORKS
-          value: 10.20.0.0/16
         - name: CHAT_MAX_CONNECTIONS
           value: "2000"
         envFrom:
@@ -1127,11 +1162,14 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -1146,11 +1184,14 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-chats
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-chats
   namespace: chat
 spec:
@@ -1165,11 +1206,14 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-messages
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-messages
   namespace: chat
 spec:
@@ -1184,11 +1228,14 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-indexing
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-indexing
   namespace: chat
 spec:
@@ -1203,11 +1250,14 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: worker-webhooks
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-worker-webhooks
   namespace: chat
 spec:
@@ -1223,12 +1273,14 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    example.com/owner: messaging
     service.kubernetes.io/topology-mode: Auto
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -1247,11 +1299,14 @@ spec:
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -1277,11 +1332,13 @@ kind: Ingress
 metadata:
   annotations:
     cert-manager.io/cluster-issuer: letsencrypt
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-api
   namespace: chat
 spec:
@@ -1295,21 +1352,35 @@ spec:
             name: acme-api
             port:
               name: http
-        path: /
+        path: /chat
+        pathType: Prefix
+  - host: www.example.com
+    http:
+      paths:
+      - backend:
+          service:
+            name: acme-api
+            port:
+              name: http
+        path: /chat
         pathType: Prefix
   tls:
   - hosts:
     - chat.example.com
+    - www.example.com
     secretName: chat-example-com
 ---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: reconcile
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-reconcile
   namespace: chat
 spec:
@@ -1317,23 +1388,28 @@ spec:
   failedJobsHistoryLimit: 1
   jobTemplate:
     metadata:
+      annotations:
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: reconcile
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
     spec:
       activeDeadlineSeconds: 900
       backoffLimit: 0
       template:
         metadata:
           annotations:
+            example.com/owner: messaging
             linkerd.io/inject: disabled
           labels:
             app.kubernetes.io/component: reconcile
             app.kubernetes.io/instance: acme
             app.kubernetes.io/managed-by: chat-operator
             app.kubernetes.io/name: chatsystem
+            app.kubernetes.io/part-of: shop
             sidecar.istio.io/inject: "false"
             team: messaging
         spec:
@@ -1357,8 +1433,6 @@ spec:
               value: /etc/chatsystem/secrets/mysql-ca.pem
             - name: CHAT_LOG_FORMAT
               value: json
-            - name: CHAT_WEBHOOK_NETWORKS
-              value: 10.20.0.0/16
             envFrom:
             - configMapRef:
                 name: acme-config
@@ -1455,11 +1529,14 @@ spec:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/component: audit
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
   name: acme-audit
   namespace: chat
 spec:
@@ -1467,23 +1544,28 @@ spec:
   failedJobsHistoryLimit: 1
   jobTemplate:
     metadata:
+      annotations:
+        example.com/owner: messaging
       labels:
         app.kubernetes.io/component: audit
         app.kubernetes.io/instance: acme
         app.kubernetes.io/managed-by: chat-operator
         app.kubernetes.io/name: chatsystem
+        app.kubernetes.io/part-of: shop
     spec:
       activeDeadlineSeconds: 21600
       backoffLimit: 0
       template:
         metadata:
           annotations:
+            example.com/owner: messaging
             linkerd.io/inject: disabled
           labels:
             app.kubernetes.io/component: audit
             app.kubernetes.io/instance: acme
             app.kubernetes.io/managed-by: chat-operator
             app.kubernetes.io/name: chatsystem
+            app.kubernetes.io/part-of: shop
             sidecar.istio.io/inject: "false"
             team: messaging
         spec:
@@ -1505,8 +1587,6 @@ spec:
               value: /etc/chatsystem/secrets/mysql-ca.pem
             - name: CHAT_LOG_FORMAT
               value: json
-            - name: CHAT_WEBHOOK_NETWORKS
-              value: 10.20.0.0/16
             envFrom:
             - configMapRef:
                 name: acme-config
@@ -1598,10 +1678,13 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
+  annotations:
+    example.com/owner: messaging
   labels:
     app.kubernetes.io/instance: acme
     app.kubernetes.io/managed-by: chat-operator
     app.kubernetes.io/name: chatsystem
+    app.kubernetes.io/part-of: shop
     release: kube-prometheus-stack
   name: acme
   namespace: chat

@@ -31,6 +31,7 @@ data:
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
   CHAT_NUMBERING: redis
+  CHAT_PAGE: "off"
   CHAT_RATE_LIMIT: general=100/s,create=50/s
   CHAT_TRUSTED_PROXIES: "1"
 metadata:
@@ -248,7 +249,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: eacafb9c
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
@@ -383,7 +384,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: eacafb9c
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
@@ -518,7 +519,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: eacafb9c
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
@@ -653,7 +654,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: eacafb9c
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
@@ -788,7 +789,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 5cdfe2aa
+        chatsystem.io/settings-checksum: eacafb9c
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme

@@ -58,6 +58,40 @@ fn the_ten_line_sample_becomes_ready() {
 }
 
 #[test]
+fn labels_the_type_of_the_service_and_a_path_reach_the_objects_and_can_be_changed() {
+    in_a_namespace(async |namespace| {
+        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        namespace.install(|_| ()).await;
+        let spec = json!({
+            "commonLabels": { "team": "chat" },
+            "service": { "type": "LoadBalancer" },
+            "exposure": { "path": "/chat" },
+        });
+        namespace.patch(json!({ "spec": spec })).await;
+        let _operator = EmbeddedOperator::start(&namespace);
+        namespace.wait_until_ready().await;
+        let objects = state(&namespace).await;
+        for (name, object) in &objects {
+            assert_eq!(object["metadata"]["labels"]["team"], "chat", "{name}");
+        }
+        let secret = namespace.api::<Secret>().get("acme-signing-key").await;
+        assert_eq!(secret.unwrap().labels()["team"], "chat");
+        assert_eq!(objects["Service acme-api"]["spec"]["type"], "LoadBalancer");
+        let url = namespace.system().await.status.unwrap().url;
+        assert_eq!(url.as_deref(), Some("http://chat.example.com/chat"));
+
+        for type_ in ["NodePort", "ClusterIP"] {
+            let spec = json!({ "commonLabels": null, "service": { "type": type_ } });
+            namespace.patch(json!({ "spec": spec })).await;
+            namespace.wait_until_ready().await;
+            let service = &state(&namespace).await["Service acme-api"];
+            assert_eq!(service["spec"]["type"], type_);
+            assert_eq!(service["metadata"]["labels"].get("team"), None);
+        }
+    });
+}
+
+#[test]
 fn ready_mentions_the_ingress_until_a_controller_reports_its_address() {
     in_a_namespace(async |namespace| {
         let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);

@@ -12,6 +12,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use operator::build::{CHECKSUM, Component, Objects, SETTINGS_CHECKSUM, build, selector};
 use operator::crd::{ExposureType, HttpRoute, ImageDigests, ParentReference, Role};
+use operator::kinds::Kind;
 use operator::manifest;
 use operator::validate::{Observed, validate};
 use serde_json::{Value, json};
@@ -97,6 +98,39 @@ fn every_child_has_its_resource_as_owner() {
         );
         assert_eq!(meta["labels"]["app.kubernetes.io/instance"], "acme");
     }
+}
+
+#[test]
+fn every_child_and_every_template_has_the_common_labels_and_annotations() {
+    let with_route = full(|spec| {
+        spec.exposure.type_ = ExposureType::HTTPRoute;
+        let parent_refs = Vec::new();
+        spec.exposure.http_route = Some(HttpRoute { parent_refs });
+    });
+    let mut kinds = BTreeSet::new();
+    for object in [full(|_| ()).documents(), with_route.documents()].concat() {
+        kinds.extend(Kind::of(&object));
+        let job = "/spec/jobTemplate";
+        let parts = ["", "/spec/template", job, &format!("{job}/spec/template")];
+        for part in parts.iter().filter_map(|part| object.pointer(part)) {
+            let metadata = &part["metadata"];
+            let label = &metadata["labels"]["app.kubernetes.io/part-of"];
+            let annotation = &metadata["annotations"]["example.com/owner"];
+            assert_eq!([label, annotation], ["shop", "messaging"], "{object}");
+        }
+    }
+    assert_eq!(kinds, Kind::ALL.into());
+}
+
+#[test]
+fn the_ingress_has_the_path_and_the_certificate_on_every_host() {
+    let ingress = serde_json::to_value(full(|_| ()).ingress).unwrap();
+    let hosts = ["chat.example.com", "www.example.com"];
+    let backend = json!({ "service": { "name": "acme-api", "port": { "name": "http" } } });
+    let paths = json!([{ "path": "/chat", "pathType": "Prefix", "backend": backend }]);
+    let rules = hosts.map(|host| json!({ "host": host, "http": { "paths": paths } }));
+    assert_eq!(ingress["spec"]["rules"], json!(rules));
+    assert_eq!(ingress["spec"]["tls"][0]["hosts"], json!(hosts));
 }
 
 #[test]
@@ -527,7 +561,10 @@ fn the_autoscaler_has_the_specified_behavior() {
 #[test]
 fn the_service_has_the_specified_annotations() {
     let annotations = BTreeMap::from([("pool".to_owned(), "public".to_owned())]);
-    let objects = full(|spec| spec.service.annotations = annotations.clone());
+    let objects = full(|spec| {
+        spec.common_annotations = [("pool".to_owned(), "overridden".to_owned())].into();
+        spec.service.annotations = annotations.clone();
+    });
     assert_eq!(objects.service.metadata.annotations, Some(annotations));
 }
 
@@ -556,8 +593,11 @@ fn a_system_has_an_ingress_or_an_http_route_or_neither() {
     assert_eq!(route["apiVersion"], "gateway.networking.k8s.io/v1");
     let expected = json!({
         "parentRefs": [{ "name": "public", "namespace": "gateways" }],
-        "hostnames": ["chat.example.com"],
-        "rules": [{ "backendRefs": [{ "name": "acme-api", "port": 80 }] }],
+        "hostnames": ["chat.example.com", "www.example.com"],
+        "rules": [{
+            "matches": [{ "path": { "type": "PathPrefix", "value": "/chat" } }],
+            "backendRefs": [{ "name": "acme-api", "port": 80 }],
+        }],
     });
     assert_eq!(route["spec"], expected);
 }

@@ -2,7 +2,8 @@
 //! mounted.
 
 use crate::samples::{FULL, TEN_LINES, pod_spec, pod_templates, sample, system};
-use chat::config::{Api, Auth, Numbering, Worker};
+use chat::config::{Api, Auth, Numbering, Switch, Worker};
+use chat::model::Network;
 use chat::ops::limits::Rates;
 use clap::{Arg, Args, Command};
 use k8s_openapi::api::core::v1::{ConfigMap, PodSpec};
@@ -149,7 +150,15 @@ fn every_field_reaches_its_setting() {
     resource.spec.data_prefix = "acme".to_owned();
     resource.spec.numbering.mode = NumberingMode::MySQL;
     resource.spec.api.rate_limit.requests_per_second = 100_000;
-    let (api, _) = settings(&resource, false);
+    let (api, workers) = settings(&resource, false);
+    assert_eq!(api.page, Switch::On);
+    assert_eq!(api.serving.cors_origins, ["https://app.example.com"]);
+    assert_eq!(api.serving.path_prefix.as_deref(), Some("/chat"));
+    let networks = [Network::parse("10.20.0.0/16").unwrap()];
+    assert_eq!(api.webhooks.networks, networks);
+    for (component, worker) in workers {
+        assert_eq!(worker.webhooks.networks, networks, "{component:?}");
+    }
     let servers = api.servers.endpoints().unwrap();
     assert_eq!(servers.key_prefix, "acme");
     assert_eq!(servers.numbering, Numbering::Mysql);

@@ -96,6 +96,15 @@ fn labels_and_annotations_of_the_operator_are_reserved() {
 }
 
 #[test]
+fn a_network_that_the_programs_would_refuse_is_reported_with_its_field() {
+    let found = invalid_fields(&without_cluster(), |resource| {
+        resource.spec.webhook_networks.push("10.0.0.0/99".into());
+    });
+    let message = "10.0.0.0/99 is not a network such as 10.0.0.0/8 or fd00::/8";
+    assert_eq!(found, only("spec.webhookNetworks[1]", message));
+}
+
+#[test]
 fn the_volume_of_the_operator_is_reserved() {
     let found = invalid_fields(&without_cluster(), |resource| {
         resource.spec.pod_template.volumes.push(Volume {

@@ -4,20 +4,15 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "chat-operator.serverMetadata" $context | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "chat-operator.serverMetadata" (merge (dict "annotations" (include "chat-operator.testHook" . | fromYaml)) $context) | nindent 2 }}
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 300
   template:
     metadata:
       # A sidecar of Istio or Linkerd would keep running after the program has ended.
-      labels:
-        sidecar.istio.io/inject: "false"
-        {{- include "chat-operator.serverLabels" $context | nindent 8 }}
-      annotations: {linkerd.io/inject: disabled}
+      {{- include "chat-operator.labelsAndAnnotations" (dict "root" . "annotations" (dict "linkerd.io/inject" "disabled")
+            "labels" (set (include "chat-operator.serverLabels" $context | fromYaml) "sidecar.istio.io/inject" "false")) | nindent 6 }}
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false

@@ -2,18 +2,16 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "chat-operator.metadataOf" (dict "root" . "name" (printf "%s-test" .Release.Name) "namespace" .Release.Namespace) | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "chat-operator.metadataOf" (dict "root" . "name" (printf "%s-test" .Release.Name) "namespace" .Release.Namespace
+        "annotations" (include "chat-operator.testHook" . | fromYaml)) | nindent 2 }}
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: 120
   template:
     metadata:
       # A sidecar of Istio or Linkerd would keep running after the program has ended.
-      labels: {sidecar.istio.io/inject: "false"}
-      annotations: {linkerd.io/inject: disabled}
+      {{- include "chat-operator.labelsAndAnnotations" (dict "root" . "labels" (dict "sidecar.istio.io/inject" "false")
+            "annotations" (dict "linkerd.io/inject" "disabled")) | nindent 6 }}
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false

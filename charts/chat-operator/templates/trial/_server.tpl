@@ -5,14 +5,13 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 app.kubernetes.io/component: {{ .server }}
 {{- end }}
 
-{{- /* The Service, the StatefulSet and the Secret of a server have the same name. */}}
+{{- /* The Service, the StatefulSet and the Secret of a server have the same name. Optionally takes annotations. */}}
 {{- define "chat-operator.serverMetadata" -}}
 name: chat-{{ .server }}
 namespace: {{ .root.Release.Namespace | quote }}
-labels:
-  {{- include "chat-operator.serverLabels" . | nindent 2 }}
-  app.kubernetes.io/managed-by: {{ .root.Release.Service }}
-  helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
+{{- $labels := dict "app.kubernetes.io/managed-by" .root.Release.Service "helm.sh/chart" (printf "%s-%s" .root.Chart.Name .root.Chart.Version) }}
+{{ include "chat-operator.labelsAndAnnotations" (dict "root" .root "annotations" .annotations
+      "labels" (merge $labels (include "chat-operator.serverLabels" . | fromYaml))) }}
 {{- end }}
 
 {{- /* The host name of a server, which works in every namespace. */}}
@@ -36,6 +35,7 @@ and files (maps keys of the server's Secret to the paths where they are mounted)
 {{- define "chat-operator.server" -}}
 {{- $servers := .root.Values.servers -}}
 {{- $values := index $servers .server -}}
+{{- $template := include "chat-operator.labelsAndAnnotations" (dict "root" .root "labels" (include "chat-operator.serverLabels" . | fromYaml)) -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -60,8 +60,7 @@ spec:
       {{- include "chat-operator.serverLabels" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "chat-operator.serverLabels" . | nindent 8 }}
+      {{- $template | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -108,7 +107,10 @@ spec:
         {{- end }}
   {{- if $servers.persistence.enabled }}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    {{- /* Kubernetes refuses to change this template, so an upgrade keeps its labels and annotations. */}}
+    {{- $existing := lookup "apps/v1" "StatefulSet" .root.Release.Namespace (printf "chat-%s" .server) }}
+    {{- $claim := dig "spec" "volumeClaimTemplates" list $existing | first | default (dict "metadata" (fromYaml $template)) }}
+    - metadata: {{ set (pick $claim.metadata "labels" "annotations") "name" "data" | toJson }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $servers.persistence.storageClassName }}
@@ -123,8 +125,7 @@ spec:
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "chat-operator.serverMetadata" . | nindent 2 }}
-  annotations: {helm.sh/resource-policy: keep}
+  {{- include "chat-operator.serverMetadata" (merge (dict "annotations" (dict "helm.sh/resource-policy" "keep")) .) | nindent 2 }}
 stringData:
   {{- toYaml .values | nindent 2 }}
 {{- end }}

@@ -4,10 +4,8 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "chat-system.metadata" (merge (dict "name" (printf "%s-test" .Release.Name)) $pod) | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- include "chat-system.metadata" (merge (dict "name" (printf "%s-test" .Release.Name) "annotations" $hook) $pod) | nindent 2 }}
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 300

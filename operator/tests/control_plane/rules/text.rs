@@ -32,6 +32,8 @@ pub(super) fn rules() -> Vec<Rule> {
         ));
     }
     for field in [
+        "spec.commonLabels",
+        "spec.commonAnnotations",
         "spec.podTemplate.labels",
         "spec.podTemplate.annotations",
         "spec.service.annotations",
@@ -39,12 +41,15 @@ pub(super) fn rules() -> Vec<Rule> {
     ] {
         rules.push(on_create(
             field,
-            "keys that start with app.kubernetes.io/ or chatsystem.io/ are reserved",
+            "keys are reserved if they start with one of app.kubernetes.io/name",
+            object(
+                field,
+                json!({ "team": "a", "app.kubernetes.io/instance": "mine" }),
+            ),
             object(
                 field,
                 json!({ "team": "a", "app.kubernetes.io/part-of": "mine" }),
             ),
-            object(field, json!({ "team": "a", "example.com/part-of": "mine" })),
         ));
     }
     let volume = |name: &str| {
