@@ -75,6 +75,7 @@ spec:
                     enabled: true
                     requestsPerSecond: 100
                     createsPerSecond: 50
+                  page: false
                 description: The HTTP API.
                 properties:
                   affinity:
@@ -553,7 +554,9 @@ spec:
                                 format: int32
                                 type: integer
                               tolerance:
+                                minimum: 0.0
                                 nullable: true
+                                pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
                             type: object
                           scaleUp:
@@ -581,7 +584,9 @@ spec:
                                 format: int32
                                 type: integer
                               tolerance:
+                                minimum: 0.0
                                 nullable: true
+                                pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
                             type: object
                         type: object
@@ -612,6 +617,14 @@ spec:
                     - fieldPath: .minReplicas
                       message: minReplicas must not exceed maxReplicas
                       rule: self.minReplicas <= self.maxReplicas
+                  corsOrigins:
+                    description: "Origins whose pages may call the API, such as https://app.example.com. Empty: none."
+                    items:
+                      maxLength: 300
+                      pattern: ^https?://[-A-Za-z0-9._:\[\]]+$
+                      type: string
+                    maxItems: 64
+                    type: array
                   env:
                     description: >-
                       Other settings of chat-api (CHAT_..); see `chat-api --help`. They override
@@ -625,7 +638,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -676,7 +689,9 @@ spec:
                                   type: string
                                 divisor:
                                   description: Specifies the output format of the exposed resources, defaults to "1"
+                                  minimum: 0.0
                                   nullable: true
+                                  pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                   x-kubernetes-int-or-string: true
                                 resource:
                                   description: "Required: resource to select"
@@ -714,6 +729,10 @@ spec:
                       type: string
                     description: "Required labels of the nodes. Absent in api or workers: as in podTemplate."
                     type: object
+                  page:
+                    default: false
+                    description: If true, the API serves the web page on which people use the chat.
+                    type: boolean
                   rateLimit:
                     default:
                       enabled: true
@@ -780,87 +799,17 @@ spec:
                         type: array
                       limits:
                         additionalProperties:
-                          description: |-
-                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                            The serialization format is:
-
-                            ``` <quantity>        ::= <signedNumber><suffix>
-
-                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                            The sign will be omitted unless the number is negative.
-
-                            Examples:
-
-                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                          minimum: 0.0
+                          pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
                         description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
                       requests:
                         additionalProperties:
-                          description: |-
-                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                            The serialization format is:
-
-                            ``` <quantity>        ::= <signedNumber><suffix>
-
-                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                            The sign will be omitted unless the number is negative.
-
-                            Examples:
-
-                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                          minimum: 0.0
+                          pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
                         description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
@@ -977,6 +926,40 @@ spec:
                     description: If true, it does not run.
                     type: boolean
                 type: object
+              commonAnnotations:
+                additionalProperties:
+                  type: string
+                description: Annotations of the same objects.
+                maxProperties: 64
+                type: object
+                x-kubernetes-validations:
+                - message: >-
+                    keys are reserved if they start with one of app.kubernetes.io/name,
+                    app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                    chatsystem.io/
+                  rule: >-
+                    self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                    !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                    !key.startsWith('app.kubernetes.io/managed-by') &&
+                    !key.startsWith('chatsystem.io/'))
+              commonLabels:
+                additionalProperties:
+                  type: string
+                description: >-
+                  Labels of all objects that the operator creates, including pods and Jobs. A
+                  field for one kind of object overrides them.
+                maxProperties: 64
+                type: object
+                x-kubernetes-validations:
+                - message: >-
+                    keys are reserved if they start with one of app.kubernetes.io/name,
+                    app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                    chatsystem.io/
+                  rule: >-
+                    self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                    !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                    !key.startsWith('app.kubernetes.io/managed-by') &&
+                    !key.startsWith('chatsystem.io/'))
               dataPrefix:
                 default: chat
                 description: >-
@@ -1054,6 +1037,15 @@ spec:
                   type: None
                 description: Access to the API from outside the cluster.
                 properties:
+                  additionalHosts:
+                    description: Further host names of the API. The URL in the status contains only host.
+                    items:
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 15
+                    type: array
+                    x-kubernetes-list-type: set
                   host:
                     description: Host name of the API.
                     maxLength: 253
@@ -1112,12 +1104,18 @@ spec:
                         nullable: true
                         type: string
                       tlsSecretName:
-                        description: "The Secret with certificate and key for the host. Absent: the controller's default."
+                        description: "The Secret with certificate and key for all hosts. Absent: the controller's default."
                         maxLength: 253
                         minLength: 1
                         nullable: true
                         type: string
                     type: object
+                  path:
+                    description: "Path of the API on these hosts, such as /chat, without a slash at its end. Absent: the API gets all paths."
+                    maxLength: 200
+                    nullable: true
+                    pattern: ^(/[-_A-Za-z0-9]+)+$
+                    type: string
                   type:
                     default: None
                     description: "None: only the Service. Ingress, or HTTPRoute of the Gateway API."
@@ -2072,9 +2070,14 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: keys that start with app.kubernetes.io/ or chatsystem.io/ are reserved
+                    - message: >-
+                        keys are reserved if they start with one of app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                        chatsystem.io/
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
+                        self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                        !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                        !key.startsWith('app.kubernetes.io/managed-by') &&
                         !key.startsWith('chatsystem.io/'))
                   env:
                     description: Other settings (CHAT_..) for all programs.
@@ -2087,7 +2090,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -2138,7 +2141,9 @@ spec:
                                   type: string
                                 divisor:
                                   description: Specifies the output format of the exposed resources, defaults to "1"
+                                  minimum: 0.0
                                   nullable: true
+                                  pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                   x-kubernetes-int-or-string: true
                                 resource:
                                   description: "Required: resource to select"
@@ -2220,7 +2225,9 @@ spec:
                                       containerName:
                                         type: string
                                       divisor:
+                                        minimum: 0.0
                                         nullable: true
+                                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                         x-kubernetes-int-or-string: true
                                       resource:
                                         type: string
@@ -2574,10 +2581,16 @@ spec:
                               type: array
                             limits:
                               additionalProperties:
+                                description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                                minimum: 0.0
+                                pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
                               type: object
                             requests:
                               additionalProperties:
+                                description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                                minimum: 0.0
+                                pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
                               type: object
                           type: object
@@ -2786,9 +2799,14 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: keys that start with app.kubernetes.io/ or chatsystem.io/ are reserved
+                    - message: >-
+                        keys are reserved if they start with one of app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                        chatsystem.io/
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
+                        self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                        !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                        !key.startsWith('app.kubernetes.io/managed-by') &&
                         !key.startsWith('chatsystem.io/'))
                   nodeSelector:
                     additionalProperties:
@@ -3144,7 +3162,9 @@ spec:
                                       containerName:
                                         type: string
                                       divisor:
+                                        minimum: 0.0
                                         nullable: true
+                                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                         x-kubernetes-int-or-string: true
                                       resource:
                                         type: string
@@ -3161,7 +3181,9 @@ spec:
                             medium:
                               type: string
                             sizeLimit:
+                              minimum: 0.0
                               nullable: true
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                           type: object
                         ephemeral:
@@ -3285,10 +3307,16 @@ spec:
                                       properties:
                                         limits:
                                           additionalProperties:
+                                            description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                                            minimum: 0.0
+                                            pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                             x-kubernetes-int-or-string: true
                                           type: object
                                         requests:
                                           additionalProperties:
+                                            description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                                            minimum: 0.0
+                                            pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                             x-kubernetes-int-or-string: true
                                           type: object
                                       type: object
@@ -3604,7 +3632,9 @@ spec:
                                                 containerName:
                                                   type: string
                                                 divisor:
+                                                  minimum: 0.0
                                                   nullable: true
+                                                  pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                                   x-kubernetes-int-or-string: true
                                                 resource:
                                                   type: string
@@ -3959,7 +3989,8 @@ spec:
                 - urlSecretRef
                 type: object
               service:
-                default: {}
+                default:
+                  type: ClusterIP
                 description: The Service of the API.
                 properties:
                   annotations:
@@ -3969,10 +4000,23 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: keys that start with app.kubernetes.io/ or chatsystem.io/ are reserved
+                    - message: >-
+                        keys are reserved if they start with one of app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                        chatsystem.io/
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
+                        self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                        !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                        !key.startsWith('app.kubernetes.io/managed-by') &&
                         !key.startsWith('chatsystem.io/'))
+                  type:
+                    default: ClusterIP
+                    description: ClusterIP, NodePort or LoadBalancer.
+                    enum:
+                    - ClusterIP
+                    - NodePort
+                    - LoadBalancer
+                    type: string
                 type: object
               serviceAccount:
                 default: {}
@@ -3985,9 +4029,14 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: keys that start with app.kubernetes.io/ or chatsystem.io/ are reserved
+                    - message: >-
+                        keys are reserved if they start with one of app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/managed-by,
+                        chatsystem.io/
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
+                        self.all(key, !key.startsWith('app.kubernetes.io/name') &&
+                        !key.startsWith('app.kubernetes.io/instance') && !key.startsWith('app.kubernetes.io/component') &&
+                        !key.startsWith('app.kubernetes.io/managed-by') &&
                         !key.startsWith('chatsystem.io/'))
                 type: object
               version:
@@ -3996,6 +4045,14 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9_][A-Za-z0-9._-]*$
                 type: string
+              webhookNetworks:
+                description: "Internal networks that webhooks may reach, also by http, such as 10.20.0.0/16. Every tenant can send requests to them. Empty: only public addresses, by https."
+                items:
+                  maxLength: 49
+                  pattern: ^[0-9a-fA-F:.]+(/[0-9]{1,3})?$
+                  type: string
+                maxItems: 64
+                type: array
               workers:
                 default:
                   chats:
@@ -4484,7 +4541,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -4535,7 +4592,9 @@ spec:
                                       type: string
                                     divisor:
                                       description: Specifies the output format of the exposed resources, defaults to "1"
+                                      minimum: 0.0
                                       nullable: true
+                                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                       x-kubernetes-int-or-string: true
                                     resource:
                                       description: "Required: resource to select"
@@ -4604,87 +4663,17 @@ spec:
                             type: array
                           limits:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
                           requests:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
@@ -5221,7 +5210,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -5272,7 +5261,9 @@ spec:
                                       type: string
                                     divisor:
                                       description: Specifies the output format of the exposed resources, defaults to "1"
+                                      minimum: 0.0
                                       nullable: true
+                                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                       x-kubernetes-int-or-string: true
                                     resource:
                                       description: "Required: resource to select"
@@ -5341,87 +5332,17 @@ spec:
                             type: array
                           limits:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
                           requests:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
@@ -5958,7 +5879,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6009,7 +5930,9 @@ spec:
                                       type: string
                                     divisor:
                                       description: Specifies the output format of the exposed resources, defaults to "1"
+                                      minimum: 0.0
                                       nullable: true
+                                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                       x-kubernetes-int-or-string: true
                                     resource:
                                       description: "Required: resource to select"
@@ -6078,87 +6001,17 @@ spec:
                             type: array
                           limits:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
                           requests:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
@@ -6266,87 +6119,17 @@ spec:
                         type: array
                       limits:
                         additionalProperties:
-                          description: |-
-                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                            The serialization format is:
-
-                            ``` <quantity>        ::= <signedNumber><suffix>
-
-                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                            The sign will be omitted unless the number is negative.
-
-                            Examples:
-
-                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                          minimum: 0.0
+                          pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
                         description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
                       requests:
                         additionalProperties:
-                          description: |-
-                            Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                            The serialization format is:
-
-                            ``` <quantity>        ::= <signedNumber><suffix>
-
-                            	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                            <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                            	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                            <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                            	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                            <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                            No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                            When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                            Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                            - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                            The sign will be omitted unless the number is negative.
-
-                            Examples:
-
-                            - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                            Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                            Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                            This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                          description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                          minimum: 0.0
+                          pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
                         description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                         type: object
@@ -6813,7 +6596,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6864,7 +6647,9 @@ spec:
                                       type: string
                                     divisor:
                                       description: Specifies the output format of the exposed resources, defaults to "1"
+                                      minimum: 0.0
                                       nullable: true
+                                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                       x-kubernetes-int-or-string: true
                                     resource:
                                       description: "Required: resource to select"
@@ -6933,87 +6718,17 @@ spec:
                             type: array
                           limits:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object
                           requests:
                             additionalProperties:
-                              description: |-
-                                Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.
-
-                                The serialization format is:
-
-                                ``` <quantity>        ::= <signedNumber><suffix>
-
-                                	(Note that <suffix> may be empty, from the "" case in <decimalSI>.)
-
-                                <digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= "+" | "-" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei
-
-                                	(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)
-
-                                <decimalSI>       ::= m | "" | k | M | G | T | P | E
-
-                                	(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)
-
-                                <decimalExponent> ::= "e" <signedNumber> | "E" <signedNumber> ```
-
-                                No matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.
-
-                                When a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.
-
-                                Before serializing, Quantity will be put in "canonical form". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:
-
-                                - No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.
-
-                                The sign will be omitted unless the number is negative.
-
-                                Examples:
-
-                                - 1.5 will be serialized as "1500m" - 1.5Gi will be serialized as "1536Mi"
-
-                                Note that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.
-
-                                Non-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)
-
-                                This format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation.
+                              description: A quantity, such as 100m, 2, 128Mi or 1Gi.
+                              minimum: 0.0
+                              pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
                             description: "Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/"
                             type: object

@@ -17,6 +17,7 @@ mod descriptions;
 mod exposure;
 mod maintenance;
 mod pods;
+mod quantities;
 mod reserved;
 mod schedule;
 mod status;
@@ -121,6 +122,7 @@ use std::collections::BTreeMap;
         .message("metadata.name must be a DNS label of at most 40 characters that starts with a letter: child objects are named after it")
 )]
 #[serde(rename_all = "camelCase")]
+#[schemars(transform = quantities::restrict_quantities)]
 #[x_kube(validation = Rule::new("self.version == oldSelf.version || !has(self.image.digests) || !has(oldSelf.image.digests) || self.image.digests.api != oldSelf.image.digests.api || self.image.digests.worker != oldSelf.image.digests.worker")
     .message("image.digests are those of the previous version; change or remove them together with version")
     .field_path(".image.digests"))]

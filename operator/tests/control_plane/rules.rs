@@ -166,6 +166,18 @@ fn every_rule_refuses_an_invalid_resource_and_accepts_a_valid_one() {
     });
 }
 
+#[test]
+fn a_wrong_quantity_is_refused_with_the_name_of_its_field() {
+    let memory = |memory: Value| json!({ "spec": { "api": { "resources": { "limits": { "memory": memory } } } } });
+    in_a_namespace(async |namespace| {
+        for valid in [json!("1Gi"), json!(1_000_000_000)] {
+            let field = "spec.api.resources.limits.memory";
+            let rule = on_create(field, "should match", memory(json!("1GB")), memory(valid));
+            check(&namespace, &rule).await;
+        }
+    });
+}
+
 async fn check(namespace: &TestNamespace, rule: &Rule) {
     let systems = namespace.dynamic_api("chatsystem.io/v1alpha1", "ChatSystem", "chatsystems");
     let sample = serde_json::to_value(namespace.sample()).unwrap();

@@ -6,6 +6,7 @@ use kube::CustomResourceExt;
 use operator::crd::{ChatApplication, ChatSystem};
 use operator::manifest;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 const DEFINITIONS: &str = include_str!("../../../crds/chatsystem.yaml");
 const SAMPLES: [(&str, &str); 4] = [
@@ -149,6 +150,31 @@ fn a_disruption_budget_always_allows_an_eviction() {
     for invalid in [json!(0), json!(-1), json!("0%"), json!("1"), json!("101%")] {
         assert!(!validator.is_valid(&invalid), "{invalid}");
     }
+}
+
+#[test]
+fn every_quantity_is_checked() {
+    fn walk(name: &str, schema: &Value, checked: &mut BTreeSet<String>) {
+        if schema["x-kubernetes-int-or-string"] == true {
+            let validator = jsonschema::validator_for(schema).unwrap();
+            let valid = ["1", "0.5", "100m", "1G", "1.5Gi", "1e3"];
+            let invalid = ["1GB", "1gi", "1 Gi", "-1", ""];
+            let accepts = |text: &&str| validator.is_valid(&json!(text));
+            if valid.iter().all(accepts) && !invalid.iter().any(accepts) {
+                checked.insert(name.to_owned());
+            } else {
+                assert!(["port", "maxUnavailable"].contains(&name), "{name}");
+            }
+        }
+        for (inner, schema) in schema.as_object().into_iter().flatten() {
+            let is_value_of_map = inner == "additionalProperties";
+            walk(if is_value_of_map { name } else { inner }, schema, checked);
+        }
+    }
+    let mut checked = BTreeSet::new();
+    walk("", &schema(), &mut checked);
+    let quantities = ["divisor", "limits", "requests", "sizeLimit", "tolerance"];
+    assert_eq!(Vec::from_iter(checked), quantities);
 }
 
 fn forbid_unknown_fields(schema: &mut Value) {
