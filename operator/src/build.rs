@@ -19,6 +19,7 @@ mod pod_monitor;
 mod service;
 mod service_accounts;
 
+pub(crate) use config_map::name as config_map_name;
 pub use deployments::Deployments;
 pub use meta::{
     CHECKSUM, COMPONENT, Component, MANAGER, SETTINGS_CHECKSUM, all_objects_selector, selector,

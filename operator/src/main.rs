@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use clap::{Arg, ArgMatches, Command};
 use operator::validate::{Observed, Secrets, validate};
 use operator::{build, manifest, preview, run};
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
@@ -77,6 +78,7 @@ fn render(arguments: &ArgMatches) -> Result<String> {
     let file = text("file");
     let observed = Observed {
         secrets: Secrets::NotRead,
+        config_maps: BTreeMap::new(),
         operator_namespace: text("operator-namespace"),
     };
     let mut printed = String::new();

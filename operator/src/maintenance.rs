@@ -71,6 +71,7 @@ mod tests {
         });
         let observed = Observed {
             secrets: Secrets::NotRead,
+            config_maps: BTreeMap::new(),
             operator_namespace: "chat-operator".to_owned(),
         };
         validate(&resource, &observed).unwrap()

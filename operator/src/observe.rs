@@ -13,12 +13,12 @@ use crate::build::checksum;
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey, TlsMode};
 use crate::sample::retry_delay;
 use crate::signing_key::complete_spec;
-use crate::validate::{Observed, SecretFacts, Secrets, secret_names};
+use crate::validate::{Observed, SecretFacts, Secrets, SourceKind, secret_names, source_names};
 use chat::adapters::endpoint::{
     MANAGEMENT_URL_PARTS, URL_PARTS, check_credentials, complete_url, join_url,
 };
 use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::{Api, Client, Resource, ResourceExt};
 use queues::ManagementApi;
@@ -38,8 +38,8 @@ pub struct SecretContents {
     pub management_api: Option<ManagementApi>,
 }
 
-/// Reads every Secret that the resource refers to by its name. The operator neither lists nor watches
-/// Secrets. Only pods need them, so a hibernating system does without those that the operator may not read.
+/// Reads every Secret and ConfigMap that the resource refers to by its name. The operator neither lists nor watches
+/// them. Only pods need them, so a hibernating system does without those that the operator may not read.
 pub async fn read_secrets(
     client: &Client,
     resource: &ChatSystem,
@@ -49,7 +49,9 @@ pub async fn read_secrets(
     let secrets: Api<Secret> = Api::namespaced(client.clone(), &namespace);
     let mut found = BTreeMap::new();
     // The requests are sequential, because many reconciles run concurrently and each request needs a connection.
-    for name in secret_names(&complete_spec(resource)) {
+    let mut names = secret_names(&complete_spec(resource));
+    names.extend(source_names(&resource.spec, SourceKind::Secret));
+    for name in names {
         let secret = match secrets.get_opt(&name).await {
             Err(kube::Error::Api(status))
                 if status.code == 403 && resource.spec.is_hibernating() =>
@@ -62,12 +64,20 @@ pub async fn read_secrets(
             found.insert(name, secret);
         }
     }
+    let api: Api<ConfigMap> = Api::namespaced(client.clone(), &namespace);
+    let mut config_maps = BTreeMap::new();
+    for name in source_names(&resource.spec, SourceKind::ConfigMap) {
+        if let Some(config_map) = api.get_opt(&name).await? {
+            config_maps.insert(name, config_map_checksums(&config_map));
+        }
+    }
     let facts = found
         .iter()
         .map(|(name, secret)| (name.clone(), secret_facts(secret)));
     Ok(SecretContents {
         observed: Observed {
             secrets: Secrets::Read(facts.collect()),
+            config_maps,
             operator_namespace: operator_namespace.to_owned(),
         },
         management_api: management_api(&resource.spec, &found),
@@ -91,6 +101,17 @@ fn secret_facts(secret: &Secret) -> SecretFacts {
             .filter_map(|(key, value)| Some((key.clone(), url_problem(value)?)))
             .collect(),
     }
+}
+
+fn config_map_checksums(config_map: &ConfigMap) -> BTreeMap<String, String> {
+    let (texts, files) = (config_map.data.iter(), config_map.binary_data.iter());
+    let texts = texts
+        .flatten()
+        .map(|(key, text)| (key.clone(), checksum(text)));
+    let files = files
+        .flatten()
+        .map(|(key, file)| (key.clone(), checksum(file)));
+    texts.chain(files).collect()
 }
 
 /// The access to RabbitMQ's management API. Apart from the admin key, which ChatApplications need, these are the only values of

@@ -25,7 +25,7 @@ use crate::status::{
     events, foreign_autoscaler_event, is_migrating, is_significant_change, scaling_event,
     scaling_history, with_backlog_of,
 };
-use crate::validate::{Secrets, System, validate};
+use crate::validate::{Observed, System, validate};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::{Client, ResourceExt};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -58,7 +58,7 @@ pub struct State {
     /// Whether the Deployments may change. See `Context::holds_deployments`.
     may_roll_out: bool,
     /// What the last complete reconcile read.
-    secrets: Option<Secrets>,
+    secrets: Option<Observed>,
     /// The name of the migration Job.
     migration_job: String,
     /// The last migration that failed.
@@ -237,7 +237,7 @@ impl Context {
             secrets => secrets?,
         };
         state.management_api = secrets.management_api;
-        state.update_secrets(&secrets.observed.secrets);
+        state.update_secrets(&secrets.observed);
 
         // Validate.
         let system = match validate(resource, &secrets.observed) {
@@ -550,8 +550,8 @@ impl Context {
 }
 
 impl State {
-    /// Lets the system roll out if a user has changed a Secret, because changes by users never wait for other systems.
-    fn update_secrets(&mut self, read: &Secrets) {
+    /// Lets the system roll out if a user has changed a Secret or a ConfigMap: changes by users never wait for other systems.
+    fn update_secrets(&mut self, read: &Observed) {
         let before = self.secrets.replace(read.clone());
         self.may_roll_out |= before.is_some_and(|before| before != *read);
     }
@@ -626,7 +626,7 @@ mod tests {
     use super::*;
     use crate::manifest;
     use crate::observe::child_state::DeploymentFacts;
-    use crate::validate::SecretFacts;
+    use crate::validate::{SecretFacts, Secrets};
 
     #[test]
     fn a_paused_system_gets_workers_only_if_it_has_pods() {
@@ -669,7 +669,11 @@ mod tests {
                 checksums: [("url".to_owned(), checksum.to_owned())].into(),
                 url_problems: BTreeMap::new(),
             };
-            Secrets::Read([("acme-mysql".to_owned(), facts)].into())
+            Observed {
+                secrets: Secrets::Read([("acme-mysql".to_owned(), facts)].into()),
+                config_maps: BTreeMap::new(),
+                operator_namespace: String::new(),
+            }
         };
         let mut state = State::default();
         let may_roll_out = |checksum: &str| {

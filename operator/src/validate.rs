@@ -7,9 +7,12 @@
 
 mod environment;
 mod secrets;
+mod sources;
 
 pub use secrets::{SecretFacts, SecretValue, Secrets, secret_names};
+pub use sources::{SourceKind, source_names};
 
+use crate::build::{Component, config_map_name};
 use crate::crd::{
     ChatSystem, ChatSystemSpec, ExposureType, RESERVED_PREFIXES, Role, SECRETS_VOLUME, SecretKey,
 };
@@ -22,6 +25,8 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Observed {
     pub secrets: Secrets,
+    /// The ConfigMaps that pods read, by name: their keys, each with a checksum. They are read together with the Secrets.
+    pub config_maps: BTreeMap<String, BTreeMap<String, String>>,
     /// The namespace of the operator. NetworkPolicies let it reach the port for probes and metrics.
     pub operator_namespace: String,
 }
@@ -36,6 +41,8 @@ pub struct System {
     pub spec: ChatSystemSpec,
     /// What the references to Secrets refer to. Empty if the Secrets were not read.
     pub secret_values: BTreeMap<SecretKey, SecretValue>,
+    /// For each component with a Deployment, the checksums of what it reads from further Secrets and ConfigMaps.
+    pub source_checksums: BTreeMap<Component, Vec<BTreeMap<String, String>>>,
     pub operator_namespace: String,
 }
 
@@ -82,16 +89,25 @@ pub enum Reason {
     InvalidSpec,
     SecretNotFound,
     SecretKeyMissing,
+    ConfigMapNotFound,
+    ConfigMapKeyMissing,
     /// A Secret contains a URL that is not valid.
     AddressInvalid,
 }
 
 impl Reason {
+    /// Whether an object or one of its keys is missing. Such objects are often created later than the ChatSystem.
+    pub fn is_missing_object(self) -> bool {
+        !matches!(self, Self::InvalidSpec | Self::AddressInvalid)
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Self::InvalidSpec => "InvalidSpec",
             Self::SecretNotFound => "SecretNotFound",
             Self::SecretKeyMissing => "SecretKeyMissing",
+            Self::ConfigMapNotFound => "ConfigMapNotFound",
+            Self::ConfigMapKeyMissing => "ConfigMapKeyMissing",
             Self::AddressInvalid => "AddressInvalid",
         }
     }
@@ -113,6 +129,11 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
     // Only pods need the Secrets. Without this exception, a missing one would keep the pods running.
     if !spec.is_hibernating() {
         invalid.extend(secrets::invalid_references(&references, &observed.secrets));
+        invalid.extend(sources::missing_sources(
+            spec,
+            &config_map_name(&name),
+            observed,
+        ));
     }
     if !invalid.is_empty() {
         return Err(InvalidFields(invalid));
@@ -123,6 +144,9 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
         uid: resource.uid(),
         spec: spec.clone(),
         secret_values: observed.secrets.values(&references),
+        source_checksums: Component::WITH_DEPLOYMENT
+            .map(|component| (component, sources::checksums(spec, component, observed)))
+            .into(),
         operator_namespace: observed.operator_namespace.clone(),
     })
 }

@@ -109,6 +109,7 @@ mod tests {
         let resource = manifest::read(sample).unwrap().remove(0);
         let observed = Observed {
             secrets: Secrets::NotRead,
+            config_maps: BTreeMap::new(),
             operator_namespace: "chat-operator".to_owned(),
         };
         let objects = build(&validate(&resource, &observed).unwrap());

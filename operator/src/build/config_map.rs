@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 
 pub(super) fn build(system: &System) -> ConfigMap {
     ConfigMap {
-        metadata: meta::of_system(system, name(system)),
+        metadata: meta::of_system(system, name(&system.name)),
         data: Some(settings(&system.spec)),
         ..ConfigMap::default()
     }
 }
 
-pub(super) fn name(system: &System) -> String {
-    format!("{}-config", system.name)
+pub(crate) fn name(system: &str) -> String {
+    format!("{system}-config")
 }
 
 /// The settings that cause a rollout when they change. `CHAT_EXPECTED_REPLICAS` is not one of them: it matters

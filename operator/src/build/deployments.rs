@@ -113,8 +113,8 @@ fn deployment(
     }
 }
 
-/// Adds checksums of the settings and of the Secrets that the pods read when they start. A change of them causes a
-/// rollout.
+/// Adds checksums of the settings and of the Secrets and ConfigMaps that the pods read when they start. A change of them
+/// causes a rollout.
 fn add_checksums(
     system: &System,
     config_map: &ConfigMap,
@@ -122,7 +122,8 @@ fn add_checksums(
     template: &mut PodTemplateSpec,
 ) {
     let settings = meta::checksum(&config_map::rollout_settings(config_map));
-    let secrets = meta::checksum(&pod::checksums(system, component));
+    let sources = system.source_checksums.get(&component);
+    let secrets = meta::checksum(&(pod::checksums(system, component), sources));
     let metadata = template.metadata.get_or_insert_default();
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(SETTINGS_CHECKSUM.to_owned(), settings);

@@ -121,7 +121,7 @@ fn complete_container(
         image_pull_policy: Some(pull_policy.to_owned()),
         env_from: Some(vec![EnvFromSource {
             config_map_ref: Some(ConfigMapEnvSource {
-                name: config_map::name(system),
+                name: config_map::name(&system.name),
                 optional: None,
             }),
             ..EnvFromSource::default()

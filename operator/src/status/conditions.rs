@@ -3,7 +3,6 @@
 
 use super::{Failure, Migration, Observation, Rollout};
 use crate::crd::{ChatSystem, Role};
-use crate::validate::Reason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
@@ -173,10 +172,8 @@ fn first_cause(resource: &ChatSystem, observed: &Observation) -> Option<Cause> {
         let field = invalid.0.first();
         let reason = field.map_or("InvalidSpec", |field| field.reason.name());
         let failure = Failure::new(reason, invalid.to_string());
-        // Secrets are often created later than the ChatSystem.
-        let missing = [Reason::SecretNotFound, Reason::SecretKeyMissing];
         let mut fields = invalid.0.iter();
-        return Some(match fields.all(|field| missing.contains(&field.reason)) {
+        return Some(match fields.all(|field| field.reason.is_missing_object()) {
             true => Cause::Temporary(failure),
             false => Cause::Lasting(failure),
         });

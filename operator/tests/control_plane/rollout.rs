@@ -7,7 +7,7 @@ use crate::namespace::TestNamespace;
 use crate::state::state;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{Event, Pod, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{ConfigMap, Event, Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
@@ -81,6 +81,46 @@ fn a_rotated_password_replaces_the_pods_and_one_of_mysql_also_runs_a_migration()
             (now.len() == 1 && now != jobs).then_some(())
         })
         .await;
+    });
+}
+
+#[test]
+fn a_changed_secret_or_config_map_of_a_variable_replaces_the_pods() {
+    in_a_namespace(async |namespace| {
+        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let put_config_map = async |value: &str| {
+            let map = json!({
+                "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "mine" }, "data": { "url": value },
+            });
+            let (maps, params) = (namespace.api::<ConfigMap>(), PatchParams::apply("test"));
+            maps.patch("mine", &params, &Patch::Apply(map))
+                .await
+                .unwrap();
+        };
+        namespace.put_secret("mine", "1").await;
+        put_config_map("1").await;
+        let key = json!({ "name": "mine", "key": "url" });
+        let env = json!([
+            { "name": "A", "valueFrom": { "secretKeyRef": key } },
+            { "name": "B", "valueFrom": { "configMapKeyRef": key } },
+        ]);
+        let env = serde_json::from_value(env).unwrap();
+        namespace.install(|system| system.spec.api.env = env).await;
+        let _operator = EmbeddedOperator::start(&namespace);
+        namespace.wait_until_ready().await;
+
+        let before = namespace.pod_annotation("acme-api", CHECKSUM).await;
+        namespace.put_secret("mine", "2").await;
+        namespace.trigger_reconcile().await;
+        namespace
+            .wait_until_rolled_out_after(&before, CHECKSUM)
+            .await;
+        let before = namespace.pod_annotation("acme-api", CHECKSUM).await;
+        put_config_map("2").await;
+        namespace.trigger_reconcile().await;
+        namespace
+            .wait_until_rolled_out_after(&before, CHECKSUM)
+            .await;
     });
 }
 

@@ -10,3 +10,4 @@ mod mutated;
 mod program;
 mod rights;
 mod samples;
+mod sources;

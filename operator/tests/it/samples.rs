@@ -18,6 +18,7 @@ pub(crate) fn sample(text: &str) -> ChatSystem {
 pub(crate) fn without_cluster() -> Observed {
     Observed {
         secrets: Secrets::NotRead,
+        config_maps: BTreeMap::new(),
         operator_namespace: "chat".to_owned(),
     }
 }
