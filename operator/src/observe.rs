@@ -4,6 +4,7 @@
 pub mod api_pod;
 pub mod child_state;
 pub mod children;
+mod exit_message;
 pub mod migration;
 pub mod optional;
 pub mod pods;
@@ -185,12 +186,6 @@ impl RequestTimer {
         self.failures = if has_failed { self.failures + 1 } else { 0 };
         self.next = Some(Instant::now() + retry_delay(self.failures));
     }
-}
-
-/// Removes accounts like `'user'@'host'`, which MySQL adds to its errors, because the status must not contain credentials.
-fn without_account(message: &str) -> String {
-    let words = message.split(' ').filter(|word| !word.contains("'@'"));
-    words.collect::<Vec<_>>().join(" ")
 }
 
 /// The error and its cause, without the URL, which can contain a password or a token.

@@ -1,7 +1,7 @@
 //! The state of the migration Job, and the reason if it failed.
 
 use super::child_state::{self, ChildId, ChildState, Facts, JobFacts};
-use super::without_account;
+use super::exit_message::exit_message;
 use crate::build::{CHECKSUM, system_objects_selector};
 use crate::kinds::Kind;
 use crate::status::{Failure, Migration};
@@ -15,8 +15,6 @@ use std::collections::BTreeMap;
 
 /// A failed Job is created again after this time, because its cause may have been fixed.
 const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(10);
-/// The maximum length of a quoted message.
-const MAX_CHARACTERS: usize = 500;
 
 /// A failed migration. It is kept because the pods that reported the failure may have been deleted by the next
 /// reconcile, and the Job may have been created again under the same name.
@@ -232,19 +230,9 @@ fn exit_failure(container: &ContainerStateTerminated) -> Failure {
         3 => "DowngradeRefused",
         _ => "MigrationFailed",
     };
-    let output = container.message.as_deref().unwrap_or_default().trim();
-    let text = match container.exit_code {
-        // The program has only printed the invalid settings, each on several lines.
-        2 => output.split_whitespace().collect::<Vec<_>>().join(" "),
-        _ => without_account(output.lines().last().unwrap_or_default()),
-    };
-    let mut message = match text.as_str() {
-        "" => format!(
-            "chat-worker migrate ended with exit code {}",
-            container.exit_code
-        ),
-        text => text.chars().take(MAX_CHARACTERS).collect(),
-    };
+    let exit_code = container.exit_code;
+    let mut message = exit_message(container)
+        .unwrap_or_else(|| format!("chat-worker migrate ended with exit code {exit_code}"));
     // The program does not know about NetworkPolicies.
     if message.ends_with(CHECK_ADDRESS) {
         message.push_str("; spec.networkPolicy.egressPorts must contain its port");

@@ -2,12 +2,13 @@
 //! the pods.
 
 use super::child_state::{ChildId, ChildState, Facts, JobFacts, without_pod_name};
-use super::{RequestTimer, migration, read_body, without_account};
+use super::exit_message::{exit_message, without_account};
+use super::{RequestTimer, migration, read_body};
 use crate::build::{ADMIN_PORT, COMPONENT, Component, system_objects_selector};
 use crate::crd::ChatSystem;
 use crate::status::{Failure, Migration, Rollout};
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::{Event, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
@@ -21,6 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_BYTES: usize = 16 << 10;
 /// The reason that Kubernetes uses if a pod cannot be created.
 const FAILED_CREATE: &str = "FailedCreate";
+/// The reason that Kubernetes uses if a container keeps failing.
+const CRASH_LOOP: &str = "CrashLoopBackOff";
 /// The maximum number of pods that are queried. Others would report the same.
 const MAX_PODS: usize = 4;
 /// How long a pod normally takes to start, and a program to connect to its servers.
@@ -297,6 +300,9 @@ fn start_failure(pod: &Pod) -> Option<Failure> {
         .flatten()
         .flatten()
         .find_map(|container| {
+            if let Some(crash) = crash(pod, container) {
+                return Some(pod_failure(pod, CRASH_LOOP, &crash));
+            }
             let waiting = container.state.as_ref()?.waiting.as_ref()?;
             let reason = match waiting.reason.as_deref()? {
                 // The pod is starting normally.
@@ -308,6 +314,35 @@ fn start_failure(pod: &Pod) -> Option<Failure> {
             let message = waiting.message.as_deref().unwrap_or_default();
             Some(pod_failure(pod, reason, message))
         })
+}
+
+/// How a container ended that fails again and again. The output of containers that users have added is not quoted, because
+/// it is not known what they print.
+fn crash(pod: &Pod, container: &ContainerStatus) -> Option<String> {
+    let state = container.state.as_ref()?;
+    let waits_for = state
+        .waiting
+        .as_ref()
+        .and_then(|waiting| waiting.reason.as_deref());
+    let ended = match &state.terminated {
+        // Kubernetes can show this state for most of the time until the next start.
+        Some(ended) if container.restart_count > 0 && ended.exit_code != 0 => ended,
+        None if waits_for == Some(CRASH_LOOP) => {
+            container.last_state.as_ref()?.terminated.as_ref()?
+        }
+        _ => return None,
+    };
+    let name = &container.name;
+    let is_program = pod.labels().get(COMPONENT) == Some(name);
+    let cause = match ended.reason.as_deref() {
+        Some("OOMKilled") => Some("out of memory; raise its resources.limits.memory".to_owned()),
+        _ => exit_message(ended).filter(|_| is_program),
+    };
+    let cause = cause.map_or_else(String::new, |cause| format!(": {cause}"));
+    Some(format!(
+        "the container {name} ended with exit code {}{cause}",
+        ended.exit_code
+    ))
 }
 
 fn pod_failure(pod: &Pod, reason: &str, message: &str) -> Failure {
@@ -451,6 +486,45 @@ mod tests {
             let failure = start_failure(&serde_json::from_value(pod).unwrap());
             let reason = failure.as_ref().map(|failure| failure.reason.as_str());
             assert_eq!(reason, expected);
+        }
+    }
+
+    #[test]
+    fn a_crash_loop_is_reported_with_the_error_of_the_program() {
+        let ended = |exit_code: i32, reason: &str| {
+            let message = "starting\ncannot listen\n";
+            json!({ "terminated": { "exitCode": exit_code, "reason": reason, "message": message } })
+        };
+        let waiting = json!({ "waiting": { "reason": CRASH_LOOP, "message": "back-off 10s" } });
+        let out_of_memory = "137: out of memory; raise its resources.limits.memory";
+        for (name, state, last_state, expected) in [
+            (
+                "api",
+                waiting.clone(),
+                ended(1, "Error"),
+                "1: cannot listen",
+            ),
+            ("api", ended(1, "Error"), json!({}), "1: cannot listen"),
+            (
+                "api",
+                waiting.clone(),
+                ended(137, "OOMKilled"),
+                out_of_memory,
+            ),
+            ("sidecar", waiting, ended(1, "Error"), "1"),
+        ] {
+            let container = json!({
+                "name": name, "image": "", "imageID": "", "ready": false, "restartCount": 2,
+                "state": state, "lastState": last_state,
+            });
+            let pod = json!({
+                "metadata": { "labels": { COMPONENT: "api" } },
+                "status": { "containerStatuses": [container] },
+            });
+            let message =
+                format!("pods of api: the container {name} ended with exit code {expected}");
+            let failure = start_failure(&serde_json::from_value(pod).unwrap());
+            assert_eq!(failure, Some(Failure::new(CRASH_LOOP, message)));
         }
     }
 

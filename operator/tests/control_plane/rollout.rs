@@ -481,6 +481,34 @@ fn ready_says_why_the_first_migration_fails_while_kubernetes_repeats_it() {
 }
 
 #[test]
+fn ready_quotes_the_error_of_a_program_in_a_crash_loop_without_the_value_of_a_setting() {
+    in_a_namespace(async |namespace| {
+        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        kubelet.hold_pods(true);
+        let _operator = EmbeddedOperator::start(&namespace);
+        namespace.install(|_| ()).await;
+        let api = eventually("the API has a Deployment", async || {
+            namespace.api::<Deployment>().get("acme-api").await.ok()
+        })
+        .await;
+        let output =
+            "error: invalid settings\n  CHAT_MAX_STREAMS: invalid value 'canary': invalid digit\n";
+        let crashed = json!({ "containerStatuses": [{
+            "name": "api", "image": "", "imageID": "", "ready": false, "restartCount": 3,
+            "state": { "waiting": { "reason": "CrashLoopBackOff", "message": "back-off 40s" } },
+            "lastState": { "terminated": { "exitCode": 2, "message": output } },
+        }] });
+        create_pod(&namespace, api.spec.unwrap().template, crashed).await;
+        namespace.wait_for_reason("Ready", "CrashLoopBackOff").await;
+        let conditions = namespace.system().await.status.unwrap().conditions;
+        let ready = conditions.iter().find(|found| found.type_ == "Ready");
+        let expected = "pods of api: the container api ended with exit code 2: \
+                        error: invalid settings CHAT_MAX_STREAMS: invalid value";
+        assert_eq!(ready.unwrap().message, expected);
+    });
+}
+
+#[test]
 fn ready_says_why_pods_of_a_worker_cannot_be_created() {
     in_a_namespace(async |namespace| {
         let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
