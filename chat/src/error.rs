@@ -3,6 +3,7 @@
 //! The `api` crate maps each variant to an HTTP status in one function. Workers use the variant to decide
 //! whether to retry a command or to make it a dead letter.
 
+use crate::adapters::endpoint::USE_LATER_RELEASE;
 use crate::model::{GapCause, Number, Uid};
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -80,7 +81,7 @@ pub enum Error {
     },
     /// A newer program has migrated the database schema to a version that this program cannot use.
     #[error(
-        "the schema has version {schema}, this program supports {program}; use the release that migrated it, or a later one"
+        "the schema has version {schema}, this program supports {program}; {USE_LATER_RELEASE}"
     )]
     SchemaTooNew { schema: i64, program: i64 },
     /// A bug, or invalid data in the store.

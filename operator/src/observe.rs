@@ -9,6 +9,7 @@ pub mod migration;
 pub mod optional;
 pub mod pods;
 pub mod queues;
+mod schema;
 
 use crate::build::checksum;
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey, TlsMode};

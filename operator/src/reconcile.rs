@@ -22,8 +22,8 @@ use crate::scaling::{QueueMetrics, ScalingHistory, decide, hibernate};
 use crate::signing_key;
 use crate::status::{
     Failure, Migration, Observation, RoleWorkers, Rollout, StatusWriter, WrittenStatus, compute,
-    events, foreign_autoscaler_event, is_migrating, is_significant_change, scaling_event,
-    scaling_history, with_backlog_of,
+    events, foreign_autoscaler_event, is_migrating, is_schema_missing, is_significant_change,
+    scaling_event, scaling_history, with_backlog_of,
 };
 use crate::validate::{Observed, System, validate};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -261,6 +261,20 @@ impl Context {
             }
         };
         let job = migration::current_job(&children, &objects.migration);
+
+        // A change of the version or of a password would migrate, and so hide that data has been lost. Deleting the last
+        // successful Job allows it.
+        if is_schema_missing(&state.status(resource))
+            && !system.spec.is_hibernating()
+            && migration::is_due(&children, &objects.migration, now())
+            && let Some((last, _)) = migration::last_successful(&children)
+        {
+            observed.migration = migration::state(&children, &last.name);
+            observed.is_rolling_out = true;
+            state.migration_job = last.name.clone();
+            self.scale_api_only(resource, &children, state).await;
+            return Ok(observed);
+        }
 
         // Apply.
         observed.migration = migration::state(&children, &job);

@@ -23,6 +23,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use std::collections::BTreeSet;
 
+/// The reason if the database has lost its tables after a migration. The operator does not create them again by itself, because
+/// an empty chat would hide the loss.
+pub const SCHEMA_MISSING: &str = "SchemaMissing";
+/// The reason if another version has migrated the database, and this one cannot use it.
+pub const SCHEMA_TOO_NEW: &str = "SchemaTooNew";
+
 /// What was observed about a system in a reconcile, successful or not.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Observation {
@@ -196,6 +202,11 @@ pub fn scaling_history(status: &ChatSystemStatus, role: Role) -> ScalingHistory 
 pub fn is_migrating(status: &ChatSystemStatus) -> bool {
     let mut conditions = status.conditions.iter();
     conditions.any(|condition| condition.type_ == "Progressing" && condition.reason == "Migrating")
+}
+
+/// Whether the status says that the database has lost its tables.
+pub fn is_schema_missing(status: &ChatSystemStatus) -> bool {
+    conditions::reported_missing_schema(&status.conditions).is_some()
 }
 
 impl From<&DeploymentFacts> for Rollout {

@@ -1,11 +1,11 @@
 //! The database is copied while messages are written, and restored from the copy, with the commands in docs/cluster.md.
 //! Messages in the copy can be read and found again, those that were only in a queue are stored, and numbers that were given out
-//! after the copy are not given out again.
+//! after the copy are not given out again. A database that comes back empty is mended by the commands in the status.
 
 use e2e::client::Client;
 use e2e::eventually::eventually;
 use e2e::kubernetes::{SOON, System, repository};
-use e2e::tour::shell_blocks;
+use e2e::tour::{self, shell_blocks};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
@@ -21,6 +21,21 @@ async fn a_database_that_is_restored_as_documented_gives_no_number_twice() {
     copy_and_restore(&system, commands).await;
     system.explain_numbers().await;
     system.run_audit();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the cluster of `make e2e-long`"]
+async fn the_commands_in_the_status_mend_a_database_that_comes_back_empty() {
+    let system = System::installed().await;
+    let key = system.addresses().admin_key.as_deref();
+    tour::run_at("http://localhost", key).await;
+    system.sql("DROP DATABASE chat; CREATE DATABASE chat CHARACTER SET utf8mb4");
+    let message = system.wait_for_condition("Stalled", "SchemaMissing").await;
+    let (_, commands) = message.split_once("run: ").expect("it names commands");
+    tokio::task::block_in_place(|| run(commands, Path::new(".")));
+    // It fails if the index still contains lost messages.
+    system.run_audit();
+    tour::run_at("http://localhost", key).await;
 }
 
 /// Checks the documented commands that copy the database, and those that restore it.

@@ -46,18 +46,26 @@ impl FailedMigration {
 /// annotation `build::CHECKSUM`. In that case `job` need not run.
 pub fn current_job(children: &BTreeMap<ChildId, ChildState>, job: &Job) -> String {
     let checksum = job.annotations().get(CHECKSUM);
+    match last_successful(children) {
+        Some((last, state)) if checksum.is_some() && state.checksum.as_ref() == checksum => {
+            last.name.clone()
+        }
+        _ => job.name_any(),
+    }
+}
+
+/// The Job that succeeded last.
+pub fn last_successful(
+    children: &BTreeMap<ChildId, ChildState>,
+) -> Option<(&ChildId, &ChildState)> {
     let successful = children.iter().filter_map(|(child, state)| {
         let Facts::Job(JobFacts::Complete { at, .. }) = &state.facts else {
             return None;
         };
         Some((*at, child, state))
     });
-    match successful.max_by_key(|(at, ..)| *at) {
-        Some((_, last, state)) if checksum.is_some() && state.checksum.as_ref() == checksum => {
-            last.name.clone()
-        }
-        _ => job.name_any(),
-    }
+    let (_, child, state) = successful.max_by_key(|(at, ..)| *at)?;
+    Some((child, state))
 }
 
 /// Replaces the generic failure of a migration by the one that its pods reported. This failure is kept in `last_failed`

@@ -3,6 +3,7 @@
 
 use super::child_state::{ChildId, ChildState, Facts, JobFacts, without_pod_name};
 use super::exit_message::{exit_message, without_account};
+use super::schema::schema_failure;
 use super::{RequestTimer, migration, read_body};
 use crate::build::{ADMIN_PORT, COMPONENT, Component, system_objects_selector};
 use crate::crd::ChatSystem;
@@ -34,8 +35,8 @@ const START_TIME: Duration = Duration::from_secs(20);
 pub struct PodObservation {
     /// The content of the condition BackendsReady.
     pub backends: Option<Result<(), Failure>>,
-    /// The generation of the specification, the name of the migration Job, and whether it was running, at the last check.
-    version: (Option<i64>, String, bool),
+    /// The generation of the specification, the name of the migration Job, and its state, at the last check.
+    version: (Option<i64>, String, Migration),
     timer: RequestTimer,
 }
 
@@ -50,11 +51,12 @@ impl PodObservation {
         migration_job: &str,
         now: Timestamp,
     ) {
-        let is_migrating = migration::state(children, migration_job) == Migration::Running;
+        let migration = migration::state(children, migration_job);
+        let is_migrating = migration == Migration::Running;
         let version = (
             system.metadata.generation,
             migration_job.to_owned(),
-            is_migrating,
+            migration,
         );
         if self.version != version {
             // The change may have removed the cause of an earlier failure.
@@ -165,7 +167,13 @@ async fn find_failure(
     let pods = started.take(MAX_PODS);
     let reports = join_all(pods.map(|pod| read_readiness(http, pod))).await;
     let mut reports = reports.iter().flatten();
-    Ok(reports.find_map(|report| first_failed_check(report)))
+    // A running migration is about to create the tables.
+    Ok(
+        reports.find_map(|report| match schema_failure(system, report) {
+            Some(failure) => (!is_migrating).then_some(failure),
+            None => first_failed_check(report),
+        }),
+    )
 }
 
 /// Why the last pod of a migration failed. Kubernetes starts another one after a pause. Once that has been running for a while,

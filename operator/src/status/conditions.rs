@@ -1,7 +1,7 @@
 //! The conditions Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied, BackendsReady,
 //! QueueMetricsAvailable and DeadLetters.
 
-use super::{Failure, Migration, Observation, Rollout};
+use super::{Failure, Migration, Observation, Rollout, SCHEMA_MISSING, SCHEMA_TOO_NEW};
 use crate::crd::{ChatSystem, Role};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
@@ -78,23 +78,53 @@ pub(super) fn compute(
     before: &[Condition],
     now: Timestamp,
 ) -> Vec<Condition> {
-    let cause = first_cause(resource, observed);
+    let schema = schema_failure(resource, observed, before);
+    let schema = schema.as_ref();
+    let cause = first_cause(resource, observed, schema);
     let ready = ready(resource, observed, cause.as_ref());
     let is_reconciling = matches!(cause, Some(Cause::Temporary(_)));
     let is_stalled = matches!(cause, Some(Cause::Lasting(_)));
     let all = [
         available(resource, observed, &ready),
         ready.clone(),
-        progressing(resource, observed),
+        progressing(resource, observed, schema),
         unready("Reconciling", is_reconciling, &ready),
         unready("Stalled", is_stalled, &ready),
-        migrations_applied(resource, observed),
+        migrations_applied(resource, observed, schema),
         backends_ready(observed),
         queue_metrics_available(observed),
         dead_letters(observed),
     ];
     let generation = resource.metadata.generation;
     all.map(|new| new.complete(generation, before, now)).into()
+}
+
+/// Why pods cannot use the tables, although the migration has succeeded. Missing tables stay reported until the pods work or
+/// another migration starts, even if the pods cannot tell meanwhile, because this report holds back migrations.
+fn schema_failure(
+    resource: &ChatSystem,
+    observed: &Observation,
+    before: &[Condition],
+) -> Option<Failure> {
+    if resource.spec.is_hibernating() || !matches!(observed.migration, Migration::Complete(_)) {
+        return None;
+    }
+    match &observed.backends {
+        Some(Ok(())) => None,
+        Some(Err(failure))
+            if [SCHEMA_MISSING, SCHEMA_TOO_NEW].contains(&failure.reason.as_str()) =>
+        {
+            Some(failure.clone())
+        }
+        _ => reported_missing_schema(before),
+    }
+}
+
+pub(super) fn reported_missing_schema(conditions: &[Condition]) -> Option<Failure> {
+    let is_missing =
+        |found: &&Condition| found.type_ == "MigrationsApplied" && found.reason == SCHEMA_MISSING;
+    let found = conditions.iter().find(is_missing)?;
+    Some(Failure::new(SCHEMA_MISSING, &found.message))
 }
 
 /// Whether users are served: the API and each worker role have a ready pod. If not, the reason is that of Ready.
@@ -161,7 +191,11 @@ fn unready(type_: &'static str, applies: bool, ready: &NewCondition) -> NewCondi
 }
 
 /// The first cause that applies. Those that a person can remove come before steps that the operator waits for.
-fn first_cause(resource: &ChatSystem, observed: &Observation) -> Option<Cause> {
+fn first_cause(
+    resource: &ChatSystem,
+    observed: &Observation,
+    schema: Option<&Failure>,
+) -> Option<Cause> {
     let is_paused = resource.spec.paused;
     let is_to_wake = is_hibernating(resource, observed) && !resource.spec.hibernate;
     if is_paused && (observed.api.is_none() || is_to_wake) {
@@ -188,6 +222,9 @@ fn first_cause(resource: &ChatSystem, observed: &Observation) -> Option<Cause> {
     }
     if let Migration::Failed(failed) = &observed.migration {
         return Some(Cause::Lasting(failed.clone()));
+    }
+    if let Some(failure) = schema {
+        return Some(Cause::Lasting(failure.clone()));
     }
     let missing = missing_pods(resource, observed);
     let is_migrating = matches!(observed.migration, Migration::None | Migration::Running);
@@ -262,7 +299,11 @@ fn pod_counts(observed: &Observation) -> String {
     format!("API {}/{}, workers {ready}/{desired}", api.0, api.1)
 }
 
-fn progressing(resource: &ChatSystem, observed: &Observation) -> NewCondition {
+fn progressing(
+    resource: &ChatSystem,
+    observed: &Observation,
+    schema: Option<&Failure>,
+) -> NewCondition {
     let type_ = "Progressing";
     let mut rollouts = observed
         .workers
@@ -286,6 +327,8 @@ fn progressing(resource: &ChatSystem, observed: &Observation) -> NewCondition {
             _ => "True",
         };
         condition(type_, status, "Hibernating", "")
+    } else if let Some(failure) = schema {
+        condition(type_, "False", &failure.reason, "running pods are kept")
     } else if let Migration::Failed(_) = observed.migration {
         condition(type_, "False", "MigrationFailed", "running pods are kept")
     } else if observed.migration == Migration::Running || observed.migration == Migration::None {
@@ -318,8 +361,15 @@ fn waiting_version(resource: &ChatSystem) -> String {
 }
 
 /// Unknown while a migration is running, because that is no failure, however long it takes.
-fn migrations_applied(resource: &ChatSystem, observed: &Observation) -> NewCondition {
+fn migrations_applied(
+    resource: &ChatSystem,
+    observed: &Observation,
+    schema: Option<&Failure>,
+) -> NewCondition {
     let type_ = "MigrationsApplied";
+    if let Some(failure) = schema {
+        return failed(type_, failure);
+    }
     match &observed.migration {
         Migration::None => condition(type_, "Unknown", "NotStarted", ""),
         Migration::Running => match observed.migrating_since {

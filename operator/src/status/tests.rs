@@ -593,6 +593,37 @@ fn the_version_is_absent_while_deployments_run_different_ones() {
 }
 
 #[test]
+fn missing_tables_stall_a_system_until_its_pods_work_or_a_migration_runs() {
+    let with_backends = |backends| Observation {
+        backends,
+        workers: Role::ALL.map(|role| workers(role, 1, 0)).into(),
+        ..healthy()
+    };
+    let mut resource = resource(|_| ());
+    let lost = with_backends(Some(Err(failure(SCHEMA_MISSING))));
+    let status = computed(&resource, &lost, at(0));
+    let reported = |status| text(status, SCHEMA_MISSING, "message of SchemaMissing");
+    assert_eq!(condition(&status, "Stalled"), reported("True"));
+    assert_eq!(condition(&status, "MigrationsApplied"), reported("False"));
+    assert_eq!(condition(&status, "Progressing").0, "False");
+
+    resource.status = Some(status);
+    let migrating = Observation {
+        migration: Migration::Running,
+        ..lost
+    };
+    for (observed, is_stalled) in [
+        (with_backends(None), true),
+        (with_backends(Some(Err(failure("MySQLUnreachable")))), true),
+        (migrating, false),
+        (healthy(), false),
+    ] {
+        let status = computed(&resource, &observed, at(1));
+        assert_eq!(is_schema_missing(&status), is_stalled, "{observed:?}");
+    }
+}
+
+#[test]
 fn the_url_is_https_if_the_ingress_has_a_certificate() {
     let resource = resource(|spec| {
         let ingress = spec.exposure.ingress.get_or_insert_default();

@@ -5,6 +5,8 @@ use crate::embedded_operator::{EmbeddedOperator, OPERATOR_NAMESPACE};
 use crate::fake_kubelet::FakeKubelet;
 use crate::namespace::TestNamespace;
 use crate::state::state;
+use axum::Router;
+use http::StatusCode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ConfigMap, Event, Pod, PodTemplateSpec};
@@ -15,6 +17,8 @@ use operator::build::CHECKSUM;
 use operator::crd::{ChatSystemSpec, MaintenanceWindow};
 use operator::preview::preview;
 use serde_json::{Value, json};
+use std::net::Ipv4Addr;
+use tokio::net::TcpListener;
 
 /// The uids of the migration Jobs. One that runs again has the same name.
 pub(crate) async fn migrations(namespace: &TestNamespace) -> Vec<String> {
@@ -521,6 +525,60 @@ fn ready_says_why_pods_of_a_worker_cannot_be_created() {
         });
         make_worker_unready(&namespace, json!([refusal])).await;
         namespace.wait_for_reason("Ready", "FailedCreate").await;
+    });
+}
+
+#[test]
+fn a_database_that_comes_back_empty_is_migrated_only_after_the_job_was_deleted() {
+    in_a_namespace(async |namespace| {
+        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let operator = EmbeddedOperator::start(&namespace);
+        namespace.install(|_| ()).await;
+        namespace.wait_until_ready().await;
+        let jobs = migrations(&namespace).await;
+
+        // The port is fixed, so each process has its own loopback address.
+        let [_, high, middle, low] = std::process::id().to_be_bytes();
+        let address = Ipv4Addr::new(127, 128 | high, middle, low);
+        let listener = TcpListener::bind((address, 8081)).await.unwrap();
+        let report = "[-] mysql: Table 'chat.schema_info' doesn't exist; run chat-worker migrate\nnot ready\n";
+        let worker =
+            Router::new().fallback(async move || (StatusCode::SERVICE_UNAVAILABLE, report));
+        tokio::spawn(axum::serve(listener, worker).into_future());
+        let running = json!({ "podIP": address, "containerStatuses": [{
+            "name": "api", "image": "", "imageID": "", "ready": false, "restartCount": 0,
+            "state": { "running": { "startedAt": "2020-01-01T00:00:00Z" } },
+        }] });
+        let api = namespace.api::<Deployment>().get("acme-api").await.unwrap();
+        create_pod(&namespace, api.spec.unwrap().template, running).await;
+        kubelet.hold_pods(true);
+        make_worker_unready(&namespace, json!([])).await;
+        namespace.wait_for_reason("Ready", "SchemaMissing").await;
+
+        // Neither a new version nor a new operator migrates.
+        drop(operator);
+        namespace
+            .patch(json!({ "spec": { "version": "0.2.0" } }))
+            .await;
+        let _operator = EmbeddedOperator::start(&namespace);
+        namespace.wait_for_reason("Ready", "SchemaMissing").await;
+        for (type_, status) in [("Stalled", "True"), ("MigrationsApplied", "False")] {
+            let expected = (status.to_owned(), "SchemaMissing".to_owned());
+            assert_eq!(namespace.condition(type_).await, Some(expected));
+        }
+        assert_eq!(migrations(&namespace).await, jobs);
+
+        let conditions = namespace.system().await.status.unwrap().conditions;
+        let (_, command) = conditions[0]
+            .message
+            .split_once("delete jobs --selector ")
+            .unwrap();
+        let selected = ListParams::default().labels(command.split(' ').next().unwrap());
+        let (jobs, params) = (namespace.api::<Job>(), DeleteParams::background());
+        jobs.delete_collection(&params, &selected).await.unwrap();
+        kubelet.hold_pods(false);
+        namespace.touch_deployments().await;
+        namespace.wait_until_rolled_out().await;
     });
 }
 

@@ -7,6 +7,7 @@
 
 use super::SqlStore;
 use super::decode::ColumnReader;
+use crate::adapters::endpoint::RUN_MIGRATE;
 use crate::error::{Error, Result};
 
 /// The last migration that this program contains. The program needs it.
@@ -38,9 +39,8 @@ fn check_version(version: i64, readable_from: i64) -> Result<()> {
         });
     }
     if version < SCHEMA {
-        let problem = format!(
-            "its schema has version {version}, this program needs {SCHEMA}; run chat-worker migrate"
-        );
+        let problem =
+            format!("its schema has version {version}, this program needs {SCHEMA}; {RUN_MIGRATE}");
         return Err(Error::unavailable("database", problem));
     }
     Ok(())

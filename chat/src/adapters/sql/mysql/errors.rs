@@ -2,7 +2,7 @@
 //! (<https://dev.mysql.com/doc/mysql-errors/9.0/en/server-error-reference.html>,
 //! <https://mariadb.com/kb/en/mariadb-error-code-reference/>).
 
-use crate::adapters::endpoint::CHECK_ADDRESS;
+use crate::adapters::endpoint::{CHECK_ADDRESS, CHECK_DATABASE, RUN_MIGRATE};
 use crate::error::Error;
 use sqlx::mysql::MySqlDatabaseError;
 use std::io;
@@ -47,8 +47,8 @@ fn meaning(number: u16) -> Meaning {
         1044 | 1142 | 1143 | 1227 | 1370 | 1410 => {
             Unavailable("check the privileges of the account")
         }
-        1049 | 1046 => Unavailable("check the name of the database in the address"),
-        1146 | 1054 => Unavailable("the schema is missing or too old; run chat-worker migrate"),
+        1049 | 1046 => Unavailable(CHECK_DATABASE),
+        1146 | 1054 => Unavailable(RUN_MIGRATE),
         1290 | 1836 | 1792 => {
             Unavailable("it is read-only; check that the address is that of the primary")
         }

@@ -1,0 +1,85 @@
+//! Recognizes in the readiness report of a pod that the database answers, but does not have the tables that the program needs.
+//! Waiting does not help then.
+
+use crate::build::{Component, selector};
+use crate::crd::ChatSystem;
+use crate::status::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
+use chat::adapters::endpoint::{CHECK_DATABASE, RUN_MIGRATE, USE_LATER_RELEASE};
+use kube::ResourceExt;
+
+/// `None` if the report says nothing about the tables.
+pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failure> {
+    let error = report
+        .lines()
+        .find_map(|line| line.strip_prefix("[-] mysql: "))?;
+    if error.contains(USE_LATER_RELEASE) {
+        let message = "a newer version has migrated the database: set spec.version to that version or a later one";
+        return Some(Failure::new(SCHEMA_TOO_NEW, message));
+    }
+    let (problem, preparation) = if error.contains(RUN_MIGRATE) {
+        (
+            "the tables of the database are missing, or older than after the last migration",
+            "",
+        )
+    } else if error.contains(CHECK_DATABASE) {
+        (
+            "the database in spec.mysql.urlSecretRef no longer exists",
+            "create the database and ",
+        )
+    } else {
+        return None;
+    };
+    let message = format!(
+        "{problem}, so data has been lost. Restore a backup as docs/cluster.md describes. \
+         To go on without the lost data instead, {preparation}run: {}",
+        migrate_again(system)
+    );
+    Some(Failure::new(SCHEMA_MISSING, message))
+}
+
+/// The commands that create the tables, and remove the lost messages from the search index. Redis needs none: its records
+/// belong to ids of applications, which are random and do not come again.
+fn migrate_again(system: &ChatSystem) -> String {
+    let (namespace, name) = (system.namespace().unwrap_or_default(), system.name_any());
+    let jobs = selector(&name, Component::Migrate);
+    let commands = [
+        format!("delete jobs --selector {jobs}"),
+        format!("wait chatsystem {name} --for=condition=Ready --timeout=10m"),
+        format!("exec deployment/{name}-worker-messages -- chat-worker reindex"),
+    ];
+    let commands = commands.map(|command| format!("kubectl --namespace {namespace} {command}"));
+    commands.join(" && ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manifest;
+    use chat::error::Error;
+
+    #[test]
+    fn a_database_that_answers_without_the_right_tables_has_its_own_reasons() {
+        let sample = include_str!("../../../examples/ten-lines.yaml");
+        let system = manifest::read(sample).unwrap().remove(0);
+        let too_new = Error::SchemaTooNew {
+            schema: 9,
+            program: 2,
+        };
+        for (error, expected) in [
+            (
+                format!("Table 'chat.schema_info' doesn't exist; {RUN_MIGRATE}"),
+                Some(SCHEMA_MISSING),
+            ),
+            (
+                format!("Unknown database 'chat'; {CHECK_DATABASE}"),
+                Some(SCHEMA_MISSING),
+            ),
+            (too_new.to_string(), Some(SCHEMA_TOO_NEW)),
+            ("connection refused".to_owned(), None),
+        ] {
+            let report = format!("[-] redis: timed out\n[-] mysql: {error}\nnot ready\n");
+            let reason = schema_failure(&system, &report).map(|failure| failure.reason);
+            assert_eq!(reason.as_deref(), expected, "{error}");
+        }
+    }
+}
