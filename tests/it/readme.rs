@@ -1,8 +1,10 @@
 //! The README's tour on a single process and on a cluster. On Kubernetes: tests/kubernetes/smoke.rs.
 
-use e2e::cluster::{Cluster, Database, Size};
+use e2e::cluster::{Cluster, Database, Role, Size};
 use e2e::program::Program;
 use e2e::tour;
+use std::time::Duration;
+use tokio::time::sleep;
 
 #[tokio::test]
 async fn the_tour_of_the_readme_works_as_written() {
@@ -21,6 +23,20 @@ async fn the_tour_of_the_readme_works_on_a_cluster() {
     let Some(cluster) = Cluster::start(Database::Mysql, one_of_each).await else {
         return;
     };
-    tour::run_at(&cluster.addresses().apis[0], None).await;
+    // The worker lags, as it may in production.
+    let worker = cluster.members(&[Role::Messages])[0];
+    let lag = async {
+        loop {
+            cluster.pause(worker);
+            sleep(Duration::from_millis(700)).await;
+            cluster.resume(worker);
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    let api = &cluster.addresses().apis[0];
+    tokio::select! {
+        () = lag => {}
+        () = tour::run_at(api, None) => cluster.resume(worker),
+    }
     cluster.stop().await;
 }
