@@ -144,7 +144,7 @@ pub fn warn_of_plaintext(servers: &ServerSettings) {
 #[expect(clippy::print_stderr, reason = "there may be no log yet")]
 fn report(program: &str, error: &anyhow::Error) -> ExitCode {
     if let Some(error) = error.downcast_ref::<InvalidSettings>() {
-        // If standard output is closed, nobody reads the text.
+        // If standard output is closed, the text has no reader.
         error.print().ok();
         return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
     }

@@ -263,7 +263,7 @@ impl Context {
         let job = migration::current_job(&children, &objects.migration);
 
         // A change of the version or of a password would migrate, and so hide that data has been lost. Deleting the last
-        // successful Job allows it.
+        // successful Job allows the next migration.
         if is_schema_missing(&state.status(resource))
             && !system.spec.is_hibernating()
             && migration::is_due(&children, &objects.migration, now())

@@ -90,11 +90,11 @@ pub const MANAGEMENT_URL_PARTS: [&str; 3] = ["host", "username", "password"];
 
 /// The end of the error if the database does not answer. `chat-operator` adds what the program does not know.
 pub const CHECK_ADDRESS: &str = "check that the server runs and that the address is right";
-/// The end of the error if tables are missing or too old. By it, `chat-operator` knows that the database is reachable.
+/// The end of the error if tables are missing or too old. It tells `chat-operator` that the database is reachable.
 pub const RUN_MIGRATE: &str = "run chat-worker migrate";
-/// The same if the server has no database with this name.
+/// The end of the error if the server has no database with this name.
 pub const CHECK_DATABASE: &str = "check the name of the database in the address";
-/// The same if the tables are too new.
+/// The end of the error if the tables are too new.
 pub const USE_LATER_RELEASE: &str = "use the release that migrated it, or a later one";
 
 /// Joins the values of `URL_PARTS` to a URL without a scheme: `//username:password@host:port/database`. `None` without a

@@ -2,7 +2,7 @@
 //!
 //! Each process reads the log of an application once for all of its readers (`feed`), and keeps the latest events in memory
 //! (`window`). A reader has only a position (`listener`). If its next event is not in memory, because it is slow or was
-//! disconnected, it reads the log by itself. So a slow reader needs no memory and delays nobody, and a reader can continue
+//! disconnected, it reads the log by itself. So a slow reader needs no memory and delays no others, and a reader can continue
 //! on any process.
 
 mod event;

@@ -29,7 +29,7 @@ struct Rules {
 }
 
 /// The rules of this version, then those that the words of an index in use may still be made by. A query is understood
-/// by all of them, so that it finds as much as before while a new index is built. Whoever changes the rules keeps the
+/// by all of them, so that it finds as much as before while a new index is built. If you change the rules, keep the
 /// previous `fold` and `split` here for one release.
 const RULES: &[Rules] = &[Rules {
     fold,
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
     use sha2::{Digest, Sha256};
 
-    /// Indices contain words of this version. So whoever changes the rules increases it.
+    /// Indices contain words of this version. Increase it when you change the rules.
     #[test]
     fn a_version_of_the_rules_never_changes() {
         let letters = ('\0'..'\u{250}')

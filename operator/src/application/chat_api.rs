@@ -196,7 +196,7 @@ impl From<ChatApiError> for Failure {
 ///
 /// Finding an application can take more requests than the rate limit allows at once, so a request over the limit is repeated once.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, ChatApiError> {
-    // There is no copy of an invalid request.
+    // An invalid request cannot be cloned.
     let repetition = request.try_clone();
     match (send_once(request).await, repetition) {
         (Err(ChatApiError::Refused { status, .. }), Some(repetition))

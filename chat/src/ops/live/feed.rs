@@ -111,7 +111,7 @@ impl Feed {
     async fn send_signals(self: Arc<Self>) {
         sleep(SIGNAL_INTERVAL).await;
         let waiting = std::mem::take(&mut *self.waiting_signals());
-        // This fails if nobody listens.
+        // This fails if there are no receivers.
         let _ = self.signals.send(waiting.into_values().collect());
     }
 

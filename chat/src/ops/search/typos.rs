@@ -32,7 +32,7 @@ impl Typos {
         }
     }
 
-    /// The number of typos in `typed`, if `meant` was meant. `None` if they are not allowed, or if the words are equal.
+    /// The number of typos between `typed` and `meant`. `None` if they are not allowed, or if the words are equal.
     pub fn count(self, typed: &str, meant: &str) -> Option<usize> {
         let is_candidate = typed.chars().next() == meant.chars().next()
             && (self != Self::MissingLetter || meant.chars().count() > typed.chars().count());
