@@ -45,7 +45,7 @@ test: ## run the tests that need no Kubernetes, on the servers it can start; end
 	tests/skips tests/stack with $(TEST) --tests $(TIMES)
 
 # Root builds in its own home directory, so that all files in yours remain yours.
-test-as-root: ## the same by sudo, skipping nothing: installs Debian packages, and starts servers from them
+test-as-root: ## run all tests with sudo, skipping nothing: installs Debian packages, and starts servers from them
 	sudo --set-home env "PATH=$$PATH" "RUSTUP_HOME=$$(rustup show home)" FAIL_ON_SKIP=1 \
 		bash -c 'CARGO_TARGET_DIR=$$HOME/.cache/chatsystem/target make test'
 

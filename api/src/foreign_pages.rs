@@ -25,7 +25,7 @@ pub(crate) fn refuse_foreign_pages(
     }
     if !has_accepted_origin(headers, &settings.cors_origins) {
         return forbidden(
-            "a server without keys accepts no requests of other websites: list their origins in CHAT_CORS_ORIGINS",
+            "a server without keys refuses requests from pages of other origins: list them in CHAT_CORS_ORIGINS",
         );
     }
     Ok(())

@@ -131,7 +131,7 @@ pub struct Serving {
     /// Number of proxies in front of the API that append to X-Forwarded-For. 0: the header is ignored. 0 to 10.
     #[arg(long, env = "CHAT_TRUSTED_PROXIES", default_value = "0", value_parser = value_parser!(u8).range(0..=10))]
     pub trusted_proxies: u8,
-    /// A path under which everything is served, too, for a proxy that passes it on. Unset: none.
+    /// A path prefix, for a proxy that does not remove it. Paths without it also work. Unset: none.
     #[arg(long, env = "CHAT_PATH_PREFIX", value_name = "/chat", value_parser = parse::path_prefix)]
     pub path_prefix: Option<String>,
     /// Origins whose pages may call the API, separated by commas. Unset: none.

@@ -101,7 +101,7 @@ pub enum InvalidUserToken {
     #[error(
         "was issued with a key that was revoked or has expired, or its application was deleted"
     )]
-    IssuerEnded,
+    IssuerInvalid,
 }
 
 impl Error {

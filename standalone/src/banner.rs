@@ -33,7 +33,7 @@ pub(crate) fn banner(
         Auth::Keys { .. } => r#" -H "Authorization: Bearer $CHAT_ADMIN_KEY""#,
     };
     let set_key = show_key.map_or_else(String::new, |command| {
-        format!("The admin key is in the data directory. This reads it:\n\n  CHAT_ADMIN_KEY=$({command})\n\n")
+        format!("The admin key is in the data directory. To read it, run:\n\n  CHAT_ADMIN_KEY=$({command})\n\n")
     });
     let post = format!("curl -s{key} -H 'Content-Type: application/json'");
     format!(

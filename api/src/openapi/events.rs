@@ -110,7 +110,7 @@ fn webhook_request() -> Value {
             "type": {
                 "type": "string",
                 "enum": ["events", "reset", "test"],
-                "description": "`reset`: some events are lost for this receiver. Only `events` has any `data`.",
+                "description": "`reset`: some events are lost for this receiver. `data` is empty unless the type is `events`.",
             },
             "timestamp": { "type": "string", "format": "date-time" },
             "data": { "type": "array", "items": reference("schemas", "Event") },

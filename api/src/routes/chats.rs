@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 
 impl RequestBody for NewChat {
     const NAME: &'static str = "ChatBody";
-    const ABOUT: &'static str = "A chat needs no name, and the request no body.";
+    const ABOUT: &'static str = "The name and the request body are optional.";
     const WRAPPERS: &'static [&'static str] = &["chat"];
     const CAN_BE_EMPTY: bool = true;
     const CAN_BE_FORM: bool = true;

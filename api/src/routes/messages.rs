@@ -37,7 +37,7 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 
 impl RequestBody for NewMessage {
     const NAME: &'static str = "MessageBody";
-    const ABOUT: &'static str = "It needs text or metadata.";
+    const ABOUT: &'static str = "A message needs text or metadata.";
     const WRAPPERS: &'static [&'static str] = &["message"];
     const CAN_BE_FORM: bool = true;
 

@@ -145,7 +145,7 @@ impl Ops {
                 let now = clock::now();
                 let is_issuer = |key: &KeyRecord| key.id == issuer && key.is_live(now);
                 if !keys.iter().any(is_issuer) {
-                    return Err(InvalidUserToken::IssuerEnded.into());
+                    return Err(InvalidUserToken::IssuerInvalid.into());
                 }
                 (None, Access::Write)
             }

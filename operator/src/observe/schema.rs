@@ -18,7 +18,7 @@ pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failur
     }
     let (problem, preparation) = if error.contains(RUN_MIGRATE) {
         (
-            "the tables of the database are missing, or older than after the last migration",
+            "the tables of the database are missing, or an older copy has replaced them",
             "",
         )
     } else if error.contains(CHECK_DATABASE) {
