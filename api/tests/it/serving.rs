@@ -280,8 +280,8 @@ async fn a_body_that_is_too_large_is_refused_while_it_is_being_sent() {
     let server = start_server(10).await;
     let mut stream = server.connect().await;
     let body = "x".repeat(1024 * 1024);
-    send(&mut stream, &post("/applications", body.len())).await;
-    send(&mut stream, &body[..1_000]).await;
+    let beginning = post("/applications", body.len()) + &body[..1_000];
+    send(&mut stream, &beginning).await;
     // Connections are served in order, so the server has the beginning when it answers a later one.
     let mut probe = server.connect().await;
     send(&mut probe, GET).await;
