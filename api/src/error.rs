@@ -11,6 +11,7 @@ use chat::error::Error;
 use chat::model::{GapCause, InvalidValue, Number, Uid};
 use http::{HeaderValue, StatusCode, header};
 use serde::Serialize;
+use std::cell::LazyCell;
 use utoipa::ToSchema;
 
 /// One invalid value in a request.
@@ -38,26 +39,28 @@ impl FieldError {
 /// The most invalid fields that a response lists. Otherwise a short request could cause a long response.
 const MAX_ERRORS: usize = 20;
 
-/// Fails if there are errors or unknown names. `kind` says what the `known` names are.
+/// Fails if there are errors or unknown names. `kind` says what the known names are, and `fix` what to do with an unknown one.
 pub(crate) fn refuse_invalid<'a>(
     mut errors: Vec<FieldError>,
     unknown: impl Iterator<Item = &'a String>,
     kind: &str,
-    known: impl Fn() -> Vec<String>,
+    fix: impl FnOnce() -> String,
 ) -> Result<(), HttpProblem> {
-    let unknown = unknown.map(|name| {
-        let problem = format!("is not a {kind}");
-        let fix = match known().join(", ") {
-            names if names.is_empty() => "remove it".to_owned(),
-            names => format!("remove it, or use one of these names: {names}"),
-        };
-        FieldError::new(name, InvalidValue::new(problem, fix))
-    });
+    let invalid = LazyCell::new(|| InvalidValue::new(format!("is not a {kind}"), fix()));
+    let unknown = unknown.map(|name| FieldError::new(name, invalid.clone()));
     errors.extend(unknown.take(MAX_ERRORS));
     errors.truncate(MAX_ERRORS);
     match errors.is_empty() {
         true => Ok(()),
         false => Err(HttpProblem::invalid(errors)),
+    }
+}
+
+/// The fix for a name that is not one of these.
+pub(crate) fn remove_or_use(known: &[&str]) -> String {
+    match known {
+        [] => "remove it".to_owned(),
+        _ => format!("remove it, or use one of these names: {}", known.join(", ")),
     }
 }
 

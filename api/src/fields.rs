@@ -4,7 +4,7 @@
 //! serde's derive is not used because it stops at the first error. Here all errors are reported together, each with a
 //! suggested fix.
 
-use crate::error::{FieldError, HttpProblem, refuse_invalid};
+use crate::error::{FieldError, HttpProblem, refuse_invalid, remove_or_use};
 use chat::model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -157,21 +157,18 @@ impl<'a> Fields<'a> {
             let fix = format!("send {}", self.unchanged.join(" or "));
             self.add_error(WHOLE_BODY, InvalidValue::new("changes nothing", fix));
         }
-        let known = || {
+        let fix = || {
             let schema = schema::<T>();
-            schema["properties"]
-                .as_object()
-                .into_iter()
-                .flat_map(|fields| fields.keys().cloned())
-                .collect()
+            let known = schema["properties"].as_object().into_iter().flatten();
+            remove_or_use(&known.map(|(name, _)| name.as_str()).collect::<Vec<_>>())
         };
         refuse_invalid(
             self.errors,
             self.values.keys(),
             "field of this request",
-            known,
-        )
-        .map(|()| body)
+            fix,
+        )?;
+        Ok(body)
     }
 
     /// While the schema of the body is generated, adds the field and returns the schema.

@@ -3,7 +3,7 @@
 //! `Query` reads parameter by parameter and collects all errors until `finish`. Every POST, PUT and PATCH uses
 //! one of the extractors for `Idempotency-Key`: the header is applied or refused, never ignored. DELETE ignores it.
 
-use crate::error::{FieldError, HttpProblem, refuse_invalid};
+use crate::error::{FieldError, HttpProblem, refuse_invalid, remove_or_use};
 use crate::fields::parse_in_range;
 use crate::form;
 use axum::extract::FromRequestParts;
@@ -50,18 +50,10 @@ impl<S: Sync> FromRequestParts<S> for NoQuery {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
         match parts.uri.query() {
             None | Some("") => Ok(Self),
+            Some(query) if parts.method.is_safe() => Query::parse(query).finish().map(|()| Self),
             Some(query) => {
-                let mut query = Query::parse(query);
-                if !parts.method.is_safe() {
-                    for (name, _) in std::mem::take(&mut query.pairs) {
-                        let fix = "remove it; fields belong in the body";
-                        query.add_error(
-                            &name,
-                            InvalidValue::new("is not a parameter of this route", fix),
-                        );
-                    }
-                }
-                query.finish().map(|()| Self)
+                let fix = |_: &[&str]| "remove it; fields belong in the body".to_owned();
+                Query::parse(query).finish_with(fix).map(|()| Self)
             }
         }
     }
@@ -168,9 +160,15 @@ impl Query {
 
     /// Fails if any parameter was invalid, or if unknown parameters are left.
     pub(crate) fn finish(self) -> Result<(), HttpProblem> {
+        self.finish_with(remove_or_use)
+    }
+
+    /// `fix` gets the known names, and says what to do with an unknown parameter.
+    fn finish_with(self, fix: impl FnOnce(&[&str]) -> String) -> Result<(), HttpProblem> {
         let unknown = self.pairs.iter().map(|(name, _)| name);
-        let known = || self.known.iter().map(|name| (*name).to_owned()).collect();
-        refuse_invalid(self.errors, unknown, "parameter of this route", known)
+        refuse_invalid(self.errors, unknown, "parameter of this route", || {
+            fix(&self.known)
+        })
     }
 }
 
