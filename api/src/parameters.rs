@@ -71,6 +71,7 @@ impl Query {
                 Ok((name, _)) if CACHE_BUSTERS.contains(&&*name) => {}
                 Ok((name, value)) if value.is_empty() && CAN_BE_EMPTY.contains(&&*name) => {}
                 Ok(pair) => query.pairs.push(pair),
+                Err(error) if CACHE_BUSTERS.contains(&&*error.field) => {}
                 Err(error) => query.errors.push(error),
             }
         }

@@ -375,6 +375,7 @@ async fn what_can_mean_only_one_thing_is_accepted() {
     assert_eq!(last.body["created_at"], "2026-01-01T08:00:00.000Z");
     for query in [
         "?_=1700000000",
+        "?_=%FF",
         "?limit=1.0",
         "?limit=1e0&after=0.0",
         "?limit=",
