@@ -30,7 +30,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
 
 FROM source AS chat-standalone
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/target \
-    cargo build --locked --profile ${PROFILE} -p ctl -p standalone \
+    cargo build --locked --profile ${PROFILE} -p chatctl -p standalone \
     && install -D --target-directory=/programs /target/${PROFILE}/*/chatctl /target/${PROFILE}/*/chat-standalone \
     && mkdir /empty
 

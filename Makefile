@@ -126,7 +126,7 @@ bench-operator: ## measure chat-operator with COUNT=1000 systems on a control pl
 		tests/offline/control-plane cargo test --locked -p operator --test control_plane -- --ignored --exact --nocapture bench::many_systems
 
 demo: ## import sample conversations into the running chat of `make run` or `make run-stack`, and say how to search them
-	@cargo build --locked --profile $(PROFILE) -p ctl
+	@cargo build --locked --profile $(PROFILE) -p chatctl
 	@chatctl=$${CARGO_TARGET_DIR:-target}/$(subst dev,debug,$(PROFILE))/chatctl; \
 	token=$$($$chatctl app create demo | awk '$$1 == "token" { print $$2 }'); \
 	CHATCTL_TOKEN=$$token $$chatctl import examples/conversations.jsonl; \

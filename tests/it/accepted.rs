@@ -196,7 +196,7 @@ async fn copy_application(client: &Client, url: &str, from: &str, to: &str) {
     let file = tempfile::NamedTempFile::new().expect("a file can be made");
     let name = file.path().to_str().expect("its name is text");
     for (application, command) in [(from, "export"), (to, "import")] {
-        let mut chatctl = Command::new(built("chatctl", "-p ctl"));
+        let mut chatctl = Command::new(built("chatctl", "-p chatctl"));
         chatctl
             .env_clear()
             .env("CHATCTL_URL", url)
