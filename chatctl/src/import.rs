@@ -6,6 +6,7 @@
 mod archive;
 mod convert;
 pub(crate) mod input;
+pub(crate) mod item;
 pub(crate) mod keys;
 pub(crate) mod line;
 mod lines;

@@ -6,7 +6,8 @@
 use crate::args::ImportArguments;
 use crate::client::{ApplicationClient, Response};
 use crate::error::{Error, Result};
-use crate::import::input::{Input, InputLine, Item};
+use crate::import::input::Input;
+use crate::import::item::{InputLine, Item};
 use crate::import::keys::ImportKeys;
 use crate::import::report::Report;
 use crate::import::scheduler::{OutgoingMessage, QueueId, Scheduler, Step};

@@ -1,7 +1,7 @@
 //! What the readers of other systems' exports share: they turn chats and messages into lines, with times, names and
 //! metadata within the limits of ChatSystem.
 
-use super::input::{Place, Sink};
+use super::item::{Place, Sink};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use std::io;

@@ -9,7 +9,7 @@ use super::archive::Archive;
 use super::convert::{
     ForeignMessage, attachments_text, chat_number, first_name, into_fields, send_chat,
 };
-use super::input::{Item, Place, Sink, too_long};
+use super::item::{Item, Place, Sink, too_long};
 use super::line::without_line_number;
 use super::lines::Lines;
 use serde_json::{Map, Value, json};

@@ -1,7 +1,7 @@
 //! The output of an import: a progress bar on a terminal, each refused line, and at the end what was changed and a
 //! summary.
 
-use super::input::Place;
+use super::item::Place;
 use crate::error::Result;
 use crate::output::Output;
 use crate::render::{count, escape};

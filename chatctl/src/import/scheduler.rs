@@ -4,7 +4,7 @@
 //! Chats are created one after another, in the order in which the file first names them, so that their new
 //! numbers have that order too. This module is pure: the caller sends the requests and reports their results.
 
-use super::input::Place;
+use super::item::Place;
 use super::line::{ChatId, ChatOfLine, MessageOfLine, parse};
 use super::renumber::Renumbering;
 use crate::wire::NewChat;

@@ -9,7 +9,7 @@ use super::archive::Archive;
 use super::convert::{
     ForeignMessage, attachments_text, chat_number, first_name, into_fields, send_chat,
 };
-use super::input::{Item, Place, Sink};
+use super::item::{Item, Place, Sink};
 use names::Names;
 use serde::Deserialize;
 use serde_json::value::RawValue;
