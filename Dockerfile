@@ -72,7 +72,7 @@ LABEL org.opencontainers.image.title=chat-standalone \
 COPY --from=chat-standalone /programs/ /usr/local/bin/
 # A new volume gets the owner of this directory.
 COPY --from=chat-standalone --chown=65532:65532 /empty /data
-# tests/offline/images reads this line.
+# tests/scripts/offline/images reads this line.
 ENV CHAT_DATA_DIR=/data CHAT_LISTEN=0.0.0.0:8080 CHAT_ADMIN_LISTEN=0.0.0.0:8081 CHAT_AUTH_MODE=keys
 VOLUME /data
 EXPOSE 8080 8081

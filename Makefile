@@ -16,13 +16,13 @@ CLUSTER := api/cluster,worker/cluster,api/otlp,worker/otlp
 EVERYTHING := $(CLUSTER),bench/stack
 # All tests are built with the same features, so that nothing is compiled twice.
 TEST := cargo test --locked --workspace --features $(EVERYTHING)
-# Prints how long each test took. The option is unstable, which tests/test-runner permits.
-TIMES := --config 'target."cfg(all())".runner=["$(CURDIR)/tests/test-runner"]' -- -Zunstable-options --report-time
+# Prints how long each test took. The option is unstable, which tests/scripts/test-runner permits.
+TIMES := --config 'target."cfg(all())".runner=["$(CURDIR)/tests/scripts/test-runner"]' -- -Zunstable-options --report-time
 # What these targets compile is linted, too, so that `make lint` and the tests need only one build.
-lint generated test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/lint
+lint generated test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/scripts/lint
 # Generated input is the same in each run, so that no change fails by chance.
 test: export PROPTEST_RNG_SEED := 1
-# The servers run only for minutes, see tests/offline/stack.
+# The servers run only for minutes, see tests/scripts/offline/stack.
 test: export SHORT_RUN := 1
 CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY_ROOT := $(HOME)/.cache/chatsystem/cargo-deny-$(CARGO_DENY_VERSION)
@@ -39,10 +39,10 @@ run: ## build and start the chat on 127.0.0.1:8080, data in ./data (PROFILE=dev 
 	@cargo run --locked --profile $(PROFILE) -p standalone --bin chat-standalone
 
 run-stack: ## the same as several processes on real servers, which it starts if needed; make stack-down stops them
-	@PROFILE=$(PROFILE) tests/run-stack
+	@PROFILE=$(PROFILE) tests/scripts/run-stack
 
 test: ## run the tests that need no Kubernetes, on the servers it can start; ends with what was skipped
-	tests/skips tests/stack with $(TEST) --tests $(TIMES)
+	tests/scripts/skips tests/scripts/stack with $(TEST) --tests $(TIMES)
 
 # Root builds in its own home directory, so that all files in yours remain yours.
 test-as-root: ## run all tests with sudo, skipping nothing: installs Debian packages, and starts servers from them
@@ -50,14 +50,14 @@ test-as-root: ## run all tests with sudo, skipping nothing: installs Debian pack
 		bash -c 'CARGO_TARGET_DIR=$$HOME/.cache/chatsystem/target make test'
 
 test-long: ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
-	tests/stack with tests/resumable test-long $(TEST) --test it -- campaigns
-	MUTATIONS=1000 KILL_EVERY=1 tests/offline/control-plane $(TEST) --test control_plane -- mutate kill
+	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test it -- campaigns
+	MUTATIONS=1000 KILL_EVERY=1 tests/scripts/offline/control-plane $(TEST) --test control_plane -- mutate kill
 
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops
-	RUST_TEST_THREADS=8 tests/offline/control-plane bash -c '"$$@" && $(TEST) --test control_plane -- --ignored --exact rights::every_right_was_used' then-rights \
+	RUST_TEST_THREADS=8 tests/scripts/offline/control-plane bash -c '"$$@" && $(TEST) --test control_plane -- --ignored --exact rights::every_right_was_used' then-rights \
 		$(TEST) --test control_plane $(TIMES)
 	for part in kubernetes kubernetes_old kubernetes_oldest; do \
-		CONTROL_PLANE_PART=$$part tests/offline/control-plane tests/charts/install; \
+		CONTROL_PLANE_PART=$$part tests/scripts/offline/control-plane tests/scripts/charts/install; \
 	done
 
 # With --test, the dependencies get the same features as in `make test`, and are not compiled again.
@@ -69,10 +69,10 @@ generated: ## regenerate crds/, the expected children of the samples, and the ch
 	for sample in ten-lines full; do \
 		write "operator/tests/children/$$sample.yaml" render -f "examples/$$sample.yaml"; \
 	done
-	@tests/charts/copies
+	@tests/scripts/charts/copies
 
 soak: ## load and random kills on a cluster for MINUTES=2, then check that no guarantee was broken
-	SOAK_MINUTES=$(MINUTES) STEPS=soak tests/stack with tests/resumable soak $(TEST) --test it -- soak
+	SOAK_MINUTES=$(MINUTES) STEPS=soak tests/scripts/stack with tests/scripts/resumable soak $(TEST) --test it -- soak
 
 check: fmt lint no-drivers ## format, lints, and what the programs may link
 
@@ -116,14 +116,14 @@ ROWS ?= 1000000
 bench-stack: ## the same for a cluster on real servers; ONLY=accept,drain MESSAGES=1000000 ROWS=10000000
 	cargo build --locked --release -p api -p worker --features $(CLUSTER)
 	cargo build --locked --release -p bench --features bench/stack
-	tests/stack with $${CARGO_TARGET_DIR:-target}/release/bench stack --messages $(MESSAGES) --rows $(ROWS) $(if $(ONLY),--only $(ONLY))
+	tests/scripts/stack with $${CARGO_TARGET_DIR:-target}/release/bench stack --messages $(MESSAGES) --rows $(ROWS) $(if $(ONLY),--only $(ONLY))
 
 COUNT ?= 1000
 
 bench-operator: ## measure chat-operator with COUNT=1000 systems on a control plane without nodes
 	cargo build --locked --release -p operator
 	BENCH_OPERATOR_PROGRAM=$$(realpath $${CARGO_TARGET_DIR:-target})/release/chat-operator BENCH_OPERATOR_COUNT=$(COUNT) \
-		tests/offline/control-plane cargo test --locked -p operator --test control_plane -- --ignored --exact --nocapture bench::many_systems
+		tests/scripts/offline/control-plane cargo test --locked -p operator --test control_plane -- --ignored --exact --nocapture bench::many_systems
 
 demo: ## import sample conversations into the running chat of `make run` or `make run-stack`, and say how to search them
 	@cargo build --locked --profile $(PROFILE) -p chatctl
@@ -133,36 +133,36 @@ demo: ## import sample conversations into the running chat of `make run` or `mak
 	echo "Search them with:  CHATCTL_TOKEN=$$token $$chatctl search invioce"
 
 stack-up: ## start MySQL, MariaDB, Redis, RabbitMQ and Elasticsearch; addresses in target/stack.env
-	@tests/stack up
+	@tests/scripts/stack up
 
 stack-down: ## stop what stack-up started, and delete its data
-	@tests/stack down
+	@tests/scripts/stack down
 
 images: ## make the programs' images, with Docker or without; archives in target/images (PROFILE=dev builds faster)
-	@PROFILE=$(IMAGE_PROFILE) tests/cluster/images
+	@PROFILE=$(IMAGE_PROFILE) tests/scripts/cluster/images
 
 cluster-up: ## start a Kubernetes of three nodes by kind, with the images and an ingress controller; takes minutes
-	@PROFILE=$(IMAGE_PROFILE) tests/cluster/prepare
+	@PROFILE=$(IMAGE_PROFILE) tests/scripts/cluster/prepare
 
 cluster-down: ## delete the cluster of cluster-up
-	@tests/cluster/down
+	@tests/scripts/cluster/down
 
 kind-demo: ## the same as e2e, on a cluster that keeps running with the system on it; make cluster-down ends it
-	@tests/cluster/up
-	@PROFILE=$(IMAGE_PROFILE) tests/cluster/e2e smoke
+	@tests/scripts/cluster/up
+	@PROFILE=$(IMAGE_PROFILE) tests/scripts/cluster/e2e smoke
 
 e2e: ## smoke test on a cluster: charts, a system from ten lines of YAML, the README's tour, scaling, an upgrade under traffic
-	@PROFILE=$(IMAGE_PROFILE) tests/cluster/e2e smoke
+	@PROFILE=$(IMAGE_PROFILE) tests/scripts/cluster/e2e smoke
 
 e2e-long: ## every other test there, which takes hours, resuming where it was interrupted; STEPS="etcd restore" selects some
-	@PROFILE=$(IMAGE_PROFILE) STEPS="$(STEPS)" tests/cluster/e2e long
+	@PROFILE=$(IMAGE_PROFILE) STEPS="$(STEPS)" tests/scripts/cluster/e2e long
 
 charts: ## lint the charts, validate their objects against three Kubernetes versions, test alerts, dashboards and the release
-	@tests/charts/lint
-	@tests/charts/schemas
-	@tests/monitoring/check
-	@tests/release
+	@tests/scripts/charts/lint
+	@tests/scripts/charts/schemas
+	@tests/scripts/monitoring/check
+	@tests/scripts/release
 
 monitoring: ## run Prometheus on running programs: every panel, rule and alert must find its data
-	PATH="$$(tests/offline/fetch tools):$$(tests/offline/fetch kubernetes):$$PATH" tests/stack with tests/offline/control-plane \
+	PATH="$$(tests/scripts/offline/fetch tools):$$(tests/scripts/offline/fetch kubernetes):$$PATH" tests/scripts/stack with tests/scripts/offline/control-plane \
 		$(TEST) --test it -- --ignored --exact --nocapture prometheus::every_panel_rule_and_alert_finds_its_data

@@ -1,5 +1,5 @@
 # Publishes a release when a tag like v0.1.0 is pushed. Started by hand for a branch, it tests and builds, but publishes nothing.
-# The steps are scripts in release/, which tests/release runs without GitHub.
+# The steps are scripts in release/, which tests/scripts/release runs without GitHub.
 # They install Helm and crane with the conda of GitHub's machines ubuntu-24.04.
 name: Release
 on:

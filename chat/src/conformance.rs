@@ -30,4 +30,4 @@ pub use memory_search::MemorySearch;
 pub use mutated::mutated;
 
 /// The scripts that install programs and start servers without Docker.
-const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/offline");
+const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/scripts/offline");

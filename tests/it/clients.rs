@@ -1,5 +1,5 @@
 //! Clients that are generated from the OpenAPI document, and the usual libraries for server-sent events. The programs that
-//! use them are in tests/clients/.
+//! use them are in tests/scripts/clients/.
 
 use chat::conformance::skip::{require_programs, require_success};
 use e2e::kubernetes::repository;
@@ -26,7 +26,7 @@ async fn a_linter_finds_no_error_in_the_document() {
 }
 
 async fn check(name: &str, programs: &[&str]) {
-    let script = || Command::new(repository("tests/clients/run"));
+    let script = || Command::new(repository("tests/scripts/clients/run"));
     let need = "generators of clients from npm and PyPI";
     if !require_programs(programs) || !require_success(need, script().arg(name)) {
         return;

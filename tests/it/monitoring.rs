@@ -49,7 +49,10 @@ fn every_alert_has_a_severity_a_description_and_a_link_to_its_runbook() {
 
 #[test]
 fn every_alert_has_a_test_that_it_fires_and_one_that_it_stays_quiet() {
-    let tests: String = files("tests/monitoring", "yaml").iter().map(read).collect();
+    let tests: String = files("tests/scripts/monitoring", "yaml")
+        .iter()
+        .map(read)
+        .collect();
     for name in alerts().keys() {
         for behaviour in ["fires", "stays quiet"] {
             let test = format!("- name: {name} {behaviour} ");

@@ -49,7 +49,7 @@ pub(crate) async fn run_schemathesis(seed: Seed, limit: &str) -> String {
 }
 
 fn schemathesis(arguments: &[&str]) -> Command {
-    let mut command = Command::new(repository().join("tests/schemathesis"));
+    let mut command = Command::new(repository().join("tests/scripts/schemathesis"));
     command.args(arguments);
     command
 }

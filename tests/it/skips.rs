@@ -37,7 +37,7 @@ const TESTS: [(&str, &str); 7] = [
 
 #[test]
 fn an_ordinary_user_passes_and_learns_what_was_skipped() {
-    let output = run_as_ordinary_user("tests/skips tests/stack with");
+    let output = run_as_ordinary_user("tests/scripts/skips tests/scripts/stack with");
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{output:?}");
     let (_, summary) = stdout.split_once("Some tests were skipped").expect(&stdout);
@@ -53,13 +53,14 @@ fn in_ci_a_skip_is_a_failure() {
     let ci = read_to_string(repository(".ci/run")).unwrap();
     assert!(ci.contains("\nexport FAIL_ON_SKIP=1\n"));
 
-    let output = run_as_ordinary_user("FAIL_ON_SKIP=1 tests/skips");
+    let output = run_as_ordinary_user("FAIL_ON_SKIP=1 tests/scripts/skips");
     let stdout = String::from_utf8_lossy(&output.stdout);
     let all_failed = format!("0 passed; {} failed", TESTS.len());
     assert!(stdout.contains(&all_failed), "{stdout}");
     assert!(!output.status.success());
 
-    let output = run_as_ordinary_user("FAIL_ON_SKIP=1 tests/skips tests/stack with");
+    let output =
+        run_as_ordinary_user("FAIL_ON_SKIP=1 tests/scripts/skips tests/scripts/stack with");
     assert!(output.stdout.is_empty(), "no test runs without servers");
     assert!(!output.status.success());
 }
@@ -69,8 +70,8 @@ fn run_as_ordinary_user(scripts: &str) -> Output {
     let home = tempfile::tempdir().expect("a directory can be created");
     // The scripts are copied, because those in the repository would find the servers that are running for it.
     let script = format!(
-        r#"mkdir bin tests
-        cp -R "$0"/{{skips,stack,offline}} tests
+        r#"mkdir -p bin tests/scripts
+        cp -R "$0"/{{skips,stack,offline}} tests/scripts
         printf '#!/bin/sh\necho 1000' > bin/id
         printf '#!/bin/sh\necho "$0 $*" >> ~/tried; exit 1' | tee bin/apt-get > bin/sudo
         chmod +x bin/*
@@ -80,7 +81,7 @@ fn run_as_ordinary_user(scripts: &str) -> Output {
         {scripts} "$@""#
     );
     let output = Command::new("bash")
-        .args(["-ec", &script, &repository("tests")])
+        .args(["-ec", &script, &repository("tests/scripts")])
         .arg(std::env::current_exe().expect("the path of this program is known"))
         .arg("--exact")
         .args(TESTS.map(|(test, _)| test))

@@ -52,7 +52,7 @@ async fn a_system_that_was_changed_many_times_equals_a_new_one() {
 }
 
 /// `MUTATIONS` is how many changes to make, and `RESUME_DIR` a directory for the progress of a run that may be
-/// interrupted, see tests/resumable.
+/// interrupted, see tests/scripts/resumable.
 #[expect(
     clippy::disallowed_methods,
     reason = "users choose the number of changes"

@@ -1,6 +1,6 @@
 //! A real server for one test, which may kill, suspend, wipe and restart it at the same addresses.
 //!
-//! `tests/offline/serve` starts it. Its ports stay reserved while it is down.
+//! `tests/scripts/offline/serve` starts it. Its ports stay reserved while it is down.
 
 use super::skip::require_success;
 use super::{OFFLINE, servers};

@@ -1,6 +1,6 @@
 //! Skips a test that needs something that this machine does not have: a server, a program, or root.
 //!
-//! With `FAIL_ON_SKIP=1`, as in CI, the test fails instead. `make test` ends with a summary of all skips (`tests/skips`).
+//! With `FAIL_ON_SKIP=1`, as in CI, the test fails instead. `make test` ends with a summary of all skips (`tests/scripts/skips`).
 //! Call these functions on the thread of the test, whose name identifies the test.
 
 use std::env;

@@ -1,4 +1,4 @@
-//! Access to the control plane that `tests/offline/control-plane` starts, and a separate namespace for each test.
+//! Access to the control plane that `tests/scripts/offline/control-plane` starts, and a separate namespace for each test.
 
 use crate::namespace::TestNamespace;
 use futures::FutureExt;

@@ -34,7 +34,10 @@ impl OperatorProcess {
         let mut config = Kubeconfig::read_from(&namespace.kubeconfig).unwrap();
         config.current_context = Some("operator".to_owned());
         std::fs::write(&kubeconfig, serde_json::to_string(&config).unwrap()).unwrap();
-        let ports = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/offline/ports");
+        let ports = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../tests/scripts/offline/ports"
+        );
         let port = Command::new(ports).arg(&dir).arg("1").output().unwrap();
         let listen = format!(
             "127.0.0.1:{}",

@@ -72,7 +72,7 @@ impl Operator {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "tests/offline/control-plane sets this variable"
+    reason = "tests/scripts/offline/control-plane sets this variable"
 )]
 fn kubeconfig() -> String {
     std::env::var("CONTROL_PLANE_KUBECONFIG").expect("`make monitoring` starts a control plane")

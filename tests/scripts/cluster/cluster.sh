@@ -2,10 +2,10 @@
 # Sourced by the scripts in this directory: paths, and functions for the one cluster that all checkouts on a machine
 # share.
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-checkout=$(realpath "$here/../..")
-offline=$checkout/tests/offline
+checkout=$(realpath "$here/../../..")
+offline=$checkout/tests/scripts/offline
 cache=$HOME/.cache/chatsystem/cluster
-# This directory exists while the cluster runs in the Docker engine of tests/offline.
+# This directory exists while the cluster runs in the Docker engine of tests/scripts/offline.
 run=$cache/run
 name=chatsystem
 

@@ -23,7 +23,7 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [ingresses/status]
     verbs: [update]
-  # Only the ingress controller in tests/offline/ingress reads these. For Traefik the Gateway API is not enabled below.
+  # Only the ingress controller in tests/scripts/offline/ingress reads these. For Traefik the Gateway API is not enabled below.
   - apiGroups: [gateway.networking.k8s.io]
     resources: [gateways, httproutes]
     verbs: [list]

@@ -1,5 +1,5 @@
 # The tests of the alerts in dashboards/operator/rules.yaml, written in the same way as system.test.yaml.
-rule_files: [../../dashboards/operator/rules.yaml]
+rule_files: [../../../dashboards/operator/rules.yaml]
 evaluation_interval: 1m
 group_eval_order: [chatsystem.operator.records, chatsystem.operator.alerts]
 tests:

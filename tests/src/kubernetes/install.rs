@@ -23,7 +23,7 @@ pub fn repository(path: &str) -> String {
 /// The directory of a download that the cluster's scripts keep, such as the definitions of optional kinds.
 pub fn fetched(download: &str) -> String {
     let fetch = run(
-        Command::new(repository("tests/offline/fetch")).arg(download),
+        Command::new(repository("tests/scripts/offline/fetch")).arg(download),
         "",
     );
     fetch.unwrap_or_else(|error| panic!("{download}: {error}"))

@@ -1,6 +1,6 @@
 # Recording rules and alerts for every ChatSystem. The labels namespace and chatsystem identify the system, together with
 # cluster if the metrics of several clusters are in one place. Each alert has a page in docs/runbooks/ and two tests in
-# tests/monitoring/: that it fires, and that it stays quiet.
+# tests/scripts/monitoring/: that it fires, and that it stays quiet.
 groups:
   - name: chatsystem.records
     rules:

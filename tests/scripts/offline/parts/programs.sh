@@ -36,7 +36,7 @@ make_kubernetes() {
 }
 
 # program OUT PACKAGE LINKER-FLAGS REQUIREMENT...: builds PACKAGE as the program OUT, in a module with these requirements.
-# PACKAGE is an import path, or ./NAME for a directory of tests/offline.
+# PACKAGE is an import path, or ./NAME for a directory of tests/scripts/offline.
 program() {
     command -v go > /dev/null || { say "install Go 1.26 or later, to build ${1##*/}"; return 1; }
     mkdir -p "$1.module"
