@@ -88,9 +88,7 @@ async fn measure_bare(
 
 /// Records the rate, the latencies, and the server's processor time per response.
 pub(crate) fn record(name: &str, measured: &Measurement, cpu_seconds: f64, results: &mut Results) {
-    results.add(&format!("{name} rate"), "1/s", measured.rate);
-    results.add(&format!("{name} p50"), "ms", measured.latency_ms(0.5));
-    results.add(&format!("{name} p99"), "ms", measured.latency_ms(0.99));
+    measured.record(name, results);
     let cpu_us = cpu_seconds * 1e6 / measured.responses as f64;
     results.add(&format!("{name} cpu"), "us", cpu_us);
 }

@@ -2,14 +2,15 @@
 //! process. The baseline is plain inserts into the same tables.
 
 use crate::Workload;
+use crate::messages::{create_message, message_key};
 use crate::plain::PlainInserts;
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Context, Result, ensure};
 use chat::backends::{Embedded, EmbeddedSettings, open_embedded};
 use chat::clock;
-use chat::command::{Command, CreateChat, CreateMessage, Queue};
-use chat::model::{ChatKey, Content, Name, Number, Uid};
+use chat::command::{Command, CreateChat, Queue};
+use chat::model::{ChatKey, Name, Number, Uid};
 use chat::ops::Credential;
 use chat::ops::persist::{CommandResult, store};
 use chat::rows::CommandOutcome;
@@ -72,14 +73,12 @@ async fn drain(embedded: &Embedded, rows: usize) -> Result<f64> {
     execute(embedded, Queue::Chats, &creates).await?;
 
     let mut text = TextGenerator::new(2);
-    let commands: Vec<Command> = (0..rows)
+    let commands: Vec<Command> = (0..rows as u64)
         .map(|index| {
-            let chat = chats[index % chats.len()];
-            let number = Number::new((index / chats.len() + 1) as u64);
-            create_message(chat, number, &text.sentence())
+            let key = message_key(tenant.app().get(), index % CHATS + 1, index / CHATS + 1)?;
+            create_message(key, &text.sentence())
         })
-        .collect::<Option<_>>()
-        .context("a sentence is no valid message")?;
+        .collect::<Result<_>>()?;
     let start = Instant::now();
     for batch in commands.chunks(BATCH) {
         execute(embedded, Queue::Messages, batch).await?;
@@ -106,20 +105,4 @@ fn create_chat(key: ChatKey) -> Command {
         metadata: None,
         accepted_at: now,
     })
-}
-
-fn create_message(chat: ChatKey, number: Option<Number>, content: &str) -> Option<Command> {
-    let now = clock::now();
-    Some(Command::CreateMessage(CreateMessage {
-        retried: false,
-        key: chat.message(number?),
-        uid: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
-        fingerprint: None,
-        content: Content::parse(content).ok()?,
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: now,
-        accepted_at: now,
-    }))
 }

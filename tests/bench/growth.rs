@@ -31,6 +31,7 @@ pub(crate) async fn measure(dir: &Path, workload: &Workload, results: &mut Resul
     let large_dir = tempfile::tempdir_in(dir)?;
     let small = fill(small_dir.path(), workload.small, results, "small").await?;
     let large = fill(large_dir.path(), workload.large, results, "large").await?;
+    results.add("growth rows", "", workload.large as f64);
     tokio::time::sleep(workload.rest).await;
     for (name, standalone) in [("small", &small), ("large", &large)] {
         let memory = memory(standalone.server.id())?;
@@ -48,8 +49,7 @@ pub(crate) async fn measure(dir: &Path, workload: &Workload, results: &mut Resul
                     measure_requests(&standalone.application, messages, kind, workload.samples)
                         .await?;
                 let name = format!("{} {size}", kind.name());
-                results.add(&format!("{name} p50"), "ms", measured.latency_ms(0.5));
-                results.add(&format!("{name} p99"), "ms", measured.latency_ms(0.99));
+                measured.record(&name, results);
             }
         }
     }

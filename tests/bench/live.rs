@@ -104,9 +104,7 @@ pub(crate) async fn measure_delivery(
         let name = delivery.name;
         let (application, users) = (application.clone(), users[..delivery.readers].to_vec());
         let measured = on_own_thread(move || delivery.measure(application, users)).await?;
-        results.add(&format!("{name} rate"), "1/s", measured.rate);
-        results.add(&format!("{name} p50"), "ms", measured.latency_ms(0.5));
-        results.add(&format!("{name} p99"), "ms", measured.latency_ms(0.99));
+        measured.record(name, results);
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 //! latency include only responses that arrive within the measured time.
 
 use crate::connection::Connection;
+use crate::results::Results;
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use std::net::SocketAddr;
@@ -67,7 +68,7 @@ pub(crate) struct Measurement {
     /// The number of all responses, including those of the warm-up.
     pub(crate) responses: u64,
     /// Responses per second in the measured time.
-    pub(crate) rate: f64,
+    rate: f64,
     /// Latencies of the responses in the measured time, ascending.
     latencies: Vec<Duration>,
 }
@@ -89,8 +90,15 @@ impl Measurement {
         }
     }
 
+    /// Adds the rate and the latencies to the results.
+    pub(crate) fn record(&self, name: &str, results: &mut Results) {
+        results.add(&format!("{name} rate"), "1/s", self.rate);
+        results.add(&format!("{name} p50"), "ms", self.latency_ms(0.5));
+        results.add(&format!("{name} p99"), "ms", self.latency_ms(0.99));
+    }
+
     /// A percentile of the latencies, in milliseconds. 0.99 is p99.
-    pub(crate) fn latency_ms(&self, percentile: f64) -> f64 {
+    fn latency_ms(&self, percentile: f64) -> f64 {
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,

@@ -17,13 +17,16 @@ mod growth;
 mod live;
 mod load;
 mod machine;
+mod messages;
 mod plain;
 mod report;
 mod results;
+mod row;
 mod server;
 #[cfg(feature = "stack")]
 mod stack;
 mod standalone;
+mod targets;
 mod text;
 
 use anyhow::{Context, Result};
@@ -36,6 +39,9 @@ use std::time::Duration;
 /// The allocator of the chat's programs, so that the baselines and the drain use the same one.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Above this share of the machine, other programs make the results unreliable.
+const MAX_CPU_SHARE_OF_OTHERS: f64 = 0.1;
 
 /// Measures ChatSystem against baselines in the same run.
 #[derive(Parser)]
@@ -146,10 +152,9 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
     } else {
         Workload::FULL
     };
-    let bench_dir = bench_dir()?;
     let data = tempfile::Builder::new()
         .prefix("data-")
-        .tempdir_in(&bench_dir)?;
+        .tempdir_in(bench_dir()?)?;
     let other_programs = machine::OtherPrograms::start()?;
     let parts = match only.is_empty() {
         true => Part::value_variants(),
@@ -164,17 +169,21 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
             Part::Live => live::measure(data.path(), &workload, &mut results).await?,
         }
     }
-    let run = Run {
-        date: chat::clock::now().to_rfc3339(),
-        commit: machine::commit(),
-        machine: machine::describe(),
-        quick,
-        rounds: workload.rounds,
-        small: workload.small,
-        large: workload.large,
-        others: other_programs.cpu_share()?,
-    };
-    report::report(&run, &results, &bench_dir)
+    let conditions = conditions(quick, other_programs.cpu_share()?);
+    let run = Run::ended(workload.rounds, conditions);
+    report::report("standalone", &run, targets::rows(&results), &results)
+}
+
+fn conditions(quick: bool, cpu_share_of_others: f64) -> String {
+    let percent = cpu_share_of_others * 100.0;
+    let mut conditions = format!("rate limits off; other programs used {percent:.0} % of the CPU");
+    if cpu_share_of_others > MAX_CPU_SHARE_OF_OTHERS {
+        conditions += ", so REPEAT THE BENCHMARK ON AN IDLE MACHINE";
+    }
+    if quick {
+        conditions += "; a quick run, whose numbers mean little";
+    }
+    conditions
 }
 
 /// Measures the chat and its baselines in turn.

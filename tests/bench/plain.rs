@@ -3,15 +3,15 @@
 //!
 //! It uses the chat's driver directly, with one prepared statement for 64 rows.
 
+use crate::messages::{MessageRow, insert_query, insert_statement};
 use crate::text::TextGenerator;
 use anyhow::Result;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteSynchronous};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, SqliteConnection};
+use sqlx::{ConnectOptions, Connection, Executor, SqliteConnection};
 use std::path::Path;
 use std::time::Instant;
 
 const TABLES: &str = include_str!("../../migrations/sqlite/0001_initial.sql");
-const COLUMNS: usize = 17;
 const ROWS_PER_STATEMENT: usize = 64;
 
 /// An open database with empty tables.
@@ -21,12 +21,6 @@ pub(crate) struct PlainInserts {
     statement: String,
     number: i64,
     text: TextGenerator,
-}
-
-struct Row {
-    number: i64,
-    uid: [u8; 16],
-    content: String,
 }
 
 impl PlainInserts {
@@ -54,7 +48,7 @@ impl PlainInserts {
         rows: usize,
         rows_per_transaction: usize,
     ) -> Result<f64> {
-        let rows: Vec<Row> = (0..rows).map(|_| self.row()).collect();
+        let rows: Vec<MessageRow> = (0..rows).map(|_| self.row()).collect();
         let start = Instant::now();
         for transaction in rows.chunks(rows_per_transaction) {
             self.connection.execute("BEGIN IMMEDIATE").await?;
@@ -70,57 +64,30 @@ impl PlainInserts {
         Ok(self.connection.close().await?)
     }
 
-    fn row(&mut self) -> Row {
+    fn row(&mut self) -> MessageRow {
         self.number += 1;
         let mut uid = [0; 16];
         // Like a UUID of version 7: first a part that increases, then a random one.
         uid[..8].copy_from_slice(&self.number.to_be_bytes());
         uid[8..].copy_from_slice(&self.text.number(u64::MAX).to_be_bytes());
-        Row {
+        MessageRow {
+            app: 7,
+            chat: self.number % 16 + 1,
             number: self.number,
-            uid,
+            uid: uid.to_vec(),
             content: self.text.sentence(),
+            at: 1_763_700_000_000,
         }
     }
 
-    async fn insert(&mut self, rows: &[Row]) -> Result<()> {
+    async fn insert(&mut self, rows: &[MessageRow]) -> Result<()> {
         let sql = match rows.len() {
             ROWS_PER_STATEMENT => self.statement.clone(),
             fewer => insert_statement("messages", fewer),
         };
-        let mut query = sqlx::query(AssertSqlSafe(sql));
-        let now = 1_763_700_000_000_i64;
-        for row in rows {
-            query = query
-                .bind(7_i64)
-                .bind(row.number % 16 + 1)
-                .bind(row.number)
-                .bind(row.uid.to_vec())
-                .bind(None::<Vec<u8>>)
-                .bind(None::<String>)
-                .bind(row.content.clone())
-                .bind(0_i64)
-                .bind(None::<String>)
-                .bind(0_i64)
-                .bind(None::<i64>)
-                .bind(0_i64)
-                .bind(0_i64)
-                .bind(now)
-                .bind(now)
-                .bind(now)
-                .bind(now);
-        }
-        query.execute(&mut self.connection).await?;
+        insert_query(sql, rows)
+            .execute(&mut self.connection)
+            .await?;
         Ok(())
     }
-}
-
-/// The SQL that inserts this number of messages.
-pub(crate) fn insert_statement(table: &str, rows: usize) -> String {
-    let placeholders = vec![format!("({})", vec!["?"; COLUMNS].join(",")); rows].join(",");
-    format!(
-        "INSERT INTO {table} (app_id, chat_number, number, uid, fingerprint, author, content, \
-         content_rev, metadata, metadata_rev, reply_to, state, rev, created_at, accepted_at, \
-         stored_at, updated_at) VALUES {placeholders}"
-    )
 }

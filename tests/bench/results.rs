@@ -1,5 +1,6 @@
 //! Measurements by name: one value per round, reported as their median.
 
+use crate::row::Row;
 use serde_json::{Value, json};
 
 #[derive(Default)]
@@ -28,8 +29,33 @@ impl Results {
 
     /// NaN if nothing was measured under this name.
     pub(crate) fn median(&self, name: &str) -> f64 {
+        self.row(name).measured
+    }
+
+    /// The median under this name, which is also the title of the row.
+    pub(crate) fn row(&self, name: &str) -> Row {
         let series = self.series.iter().find(|series| series.name == name);
-        series.map_or(f64::NAN, |series| median(&series.rounds))
+        Row {
+            title: name.to_owned(),
+            measured: series.map_or(f64::NAN, |series| median(&series.rounds)),
+            unit: series.map_or("", |series| series.unit),
+            baseline: None,
+            target: None,
+        }
+    }
+
+    /// The row of `name`, with the median of `baseline` beside it.
+    pub(crate) fn compare(&self, name: &str, baseline: &str) -> Row {
+        Row {
+            baseline: Some(self.median(baseline)),
+            ..self.row(name)
+        }
+    }
+
+    /// Compares one value of two loads, such as their `rate` or their `p99`.
+    pub(crate) fn compare_column(&self, name: &str, baseline: &str, column: &str) -> Row {
+        let row = self.compare(&format!("{name} {column}"), &format!("{baseline} {column}"));
+        row.titled(format!("{name}, {column}"))
     }
 
     pub(crate) fn to_json(&self) -> Value {

@@ -11,20 +11,20 @@ mod growth;
 mod idle;
 mod live;
 mod publish;
-mod report;
 mod rows;
 mod steady;
 mod system;
+mod targets;
 mod unprotected;
 mod versions;
 
 pub(crate) use unprotected::UnsafeAccept;
 
+use crate::Workload;
+use crate::report::{Run, report};
 use crate::results::Results;
-use crate::{Workload, bench_dir, machine};
 use anyhow::Result;
 use clap::ValueEnum;
-use report::Run;
 use std::time::Instant;
 
 #[derive(clap::Args)]
@@ -82,14 +82,8 @@ pub(crate) async fn measure(args: StackArgs) -> Result<()> {
         progress(&format!("{part:?} took {:.0?}", start.elapsed()));
     }
     progress(&format!("all of it took {:.0?}", start.elapsed()));
-    let run = Run {
-        date: chat::clock::now().to_rfc3339(),
-        commit: machine::commit(),
-        machine: machine::describe(),
-        servers,
-        rounds: workload.rounds,
-    };
-    report::report(&run, &results, &bench_dir()?)
+    let run = Run::ended(workload.rounds, servers);
+    report("stack", &run, targets::rows(&results), &results)
 }
 
 fn progress(message: &str) {

@@ -1,13 +1,14 @@
 //! Draining a full queue: a worker that consumes, classifies, inserts, counts, publishes for the index and
 //! acks, compared with a loop that only consumes, inserts and acks. Both get the same commands, published once.
 
-use super::publish::{CommandPublisher, create_message, message_key};
-use super::rows::{Database, Row};
+use super::publish::CommandPublisher;
+use super::rows::Database;
 use super::system::System;
 use super::versions::versions;
 use super::{broker::Broker, progress};
 use crate::Workload;
 use crate::application::{ADMIN_KEY, Application};
+use crate::messages::{MessageRow, create_message, message_key};
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Context, Result, bail, ensure};
@@ -186,16 +187,16 @@ async fn drain_without_worker(
 }
 
 /// A message contains one command per line.
-fn rows(body: &[u8]) -> Result<Vec<Row>> {
+fn rows(body: &[u8]) -> Result<Vec<MessageRow>> {
     body.split(|byte| *byte == b'\n').map(row).collect()
 }
 
-fn row(encoded: &[u8]) -> Result<Row> {
+fn row(encoded: &[u8]) -> Result<MessageRow> {
     let envelope = command::decode(encoded)?;
     let Command::CreateMessage(create) = envelope.command else {
         bail!("the command does not create a message");
     };
-    Ok(Row {
+    Ok(MessageRow {
         app: create.key.chat.app.get(),
         chat: create.key.chat.number.as_i64(),
         number: create.key.number.as_i64(),

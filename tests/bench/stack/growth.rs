@@ -5,8 +5,8 @@
 //! that workers publish.
 
 use super::progress;
-use super::publish::{CommandPublisher, message_key};
-use super::rows::{Database, Row};
+use super::publish::CommandPublisher;
+use super::rows::Database;
 use super::system::System;
 use super::versions::versions;
 use crate::Workload;
@@ -14,6 +14,7 @@ use crate::application::{ADMIN_KEY, Application};
 use crate::growth::{
     CONSTANT_CHAT, CONSTANT_MESSAGES, GROWING_CHATS, REQUEST_KINDS, RequestKind, measure_requests,
 };
+use crate::messages::{MessageRow, message_key};
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Result, ensure};
@@ -65,15 +66,18 @@ impl FilledSystem {
         let name = format!("{} {}", kind.name(), self.name);
         let before = self.batch_metrics().await?;
         let measured = measure_requests(&self.application, self.messages, kind, samples).await?;
-        results.add(&format!("{name} p50"), "ms", measured.latency_ms(0.5));
-        results.add(&format!("{name} p99"), "ms", measured.latency_ms(0.99));
+        measured.record(&name, results);
         if let RequestKind::Insert = kind {
             // The API answers after the broker's confirm. The worker's metrics contain the time in the database.
             let after = self
                 .wait_until_stored(before.commands + samples as f64)
                 .await?;
             let seconds = (after.seconds - before.seconds) / (after.count - before.count);
-            results.add(&format!("store one {}", self.name), "ms", seconds * 1e3);
+            results.add(
+                &format!("store one {} mean", self.name),
+                "ms",
+                seconds * 1e3,
+            );
         }
         Ok(())
     }
@@ -152,8 +156,8 @@ fn chat_and_number(index: u64) -> (u64, u64) {
     }
 }
 
-fn row(app: i64, chat: u64, number: u64, content: String) -> Result<Row> {
-    Ok(Row {
+fn row(app: i64, chat: u64, number: u64, content: String) -> Result<MessageRow> {
+    Ok(MessageRow {
         app,
         chat: i64::try_from(chat)?,
         number: i64::try_from(number)?,

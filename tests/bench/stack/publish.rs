@@ -1,12 +1,10 @@
 //! Publishes commands to the chat's queues, without the API.
 
 use super::system::System;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use chat::adapters::endpoint::{Endpoint, Trust};
 use chat::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use chat::clock;
-use chat::command::{Command, CreateMessage, Envelope, Origin, VERSION};
-use chat::model::{AppId, ChatKey, Content, MessageKey, Number, Uid};
+use chat::command::{Command, Envelope, Origin, VERSION};
 use chat::ports::Publisher;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::time::{Duration, Instant};
@@ -69,30 +67,4 @@ pub(crate) fn plaintext(address: &str) -> Endpoint {
             plaintext: true,
         },
     }
-}
-
-pub(crate) fn message_key(app: i64, chat: u64, number: u64) -> Result<MessageKey> {
-    let number_of = |n| Number::new(n).context("a number must not be 0");
-    let chat = ChatKey {
-        app: AppId::from_stored(app),
-        number: number_of(chat)?,
-    };
-    Ok(chat.message(number_of(number)?))
-}
-
-pub(crate) fn create_message(key: MessageKey, content: &str) -> Result<Command> {
-    let now = clock::now();
-    Ok(Command::CreateMessage(CreateMessage {
-        retried: false,
-        key,
-        uid: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
-        fingerprint: None,
-        content: Content::parse(content)
-            .map_err(|_| anyhow!("the sentence is no valid content"))?,
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: now,
-        accepted_at: now,
-    }))
 }

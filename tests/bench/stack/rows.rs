@@ -1,6 +1,6 @@
 //! Writes the same rows as the chat to MySQL, directly and with few statements.
 
-use crate::plain::insert_statement;
+use crate::messages::{MessageRow, insert_query, insert_statement};
 use anyhow::{Context, Result, ensure};
 use sqlx::{AssertSqlSafe, Connection, Executor, MySqlConnection, Row as _};
 use std::time::{Duration, Instant};
@@ -9,16 +9,6 @@ use std::time::{Duration, Instant};
 const ROWS_PER_STATEMENT: usize = 40;
 /// Time for the chat to store accepted rows.
 const TIMEOUT: Duration = Duration::from_secs(60);
-
-pub(crate) struct Row {
-    pub(crate) app: i64,
-    pub(crate) chat: i64,
-    pub(crate) number: i64,
-    pub(crate) uid: Vec<u8>,
-    pub(crate) content: String,
-    /// Milliseconds since 1970.
-    pub(crate) at: i64,
-}
 
 pub(crate) struct Database {
     connection: MySqlConnection,
@@ -36,35 +26,14 @@ impl Database {
     }
 
     /// Inserts the rows in one transaction.
-    pub(crate) async fn insert(&mut self, table: &str, rows: &[Row]) -> Result<()> {
+    pub(crate) async fn insert(&mut self, table: &str, rows: &[MessageRow]) -> Result<()> {
         let mut transaction = self.connection.begin().await?;
         for rows in rows.chunks(ROWS_PER_STATEMENT) {
             let sql = match rows.len() {
                 ROWS_PER_STATEMENT => self.statement.clone(),
                 fewer => insert_statement(table, fewer),
             };
-            let mut query = sqlx::query(AssertSqlSafe(sql));
-            for row in rows {
-                query = query
-                    .bind(row.app)
-                    .bind(row.chat)
-                    .bind(row.number)
-                    .bind(&row.uid)
-                    .bind(None::<Vec<u8>>)
-                    .bind(None::<String>)
-                    .bind(&row.content)
-                    .bind(0_i64)
-                    .bind(None::<String>)
-                    .bind(0_i64)
-                    .bind(None::<i64>)
-                    .bind(0_i64)
-                    .bind(0_i64)
-                    .bind(row.at)
-                    .bind(row.at)
-                    .bind(row.at)
-                    .bind(row.at);
-            }
-            query.execute(&mut *transaction).await?;
+            insert_query(sql, rows).execute(&mut *transaction).await?;
         }
         Ok(transaction.commit().await?)
     }

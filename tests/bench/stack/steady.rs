@@ -56,9 +56,7 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
         let (measured, lags) = tokio::join!(load, measure_lags(&application, round));
         let measured = measured?;
         let written = indexed().await? - before;
-        results.add("steady rate", "1/s", measured.rate);
-        results.add("steady p50", "ms", measured.latency_ms(0.5));
-        results.add("steady p99", "ms", measured.latency_ms(0.99));
+        measured.record("steady", results);
         let rate = written / MEASURED.as_secs_f64();
         results.add("steady indexed", "1/s", rate);
         let mut lags = lags?;
