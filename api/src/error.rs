@@ -3,7 +3,6 @@
 //! A handler returns an `HttpProblem` inside a response without a body. The middleware knows the
 //! request id and renders the body. An `HttpProblem` never contains the error text of a backend; that text is only logged.
 
-use crate::fields::WHOLE_BODY;
 use crate::problem_type::ProblemType;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -13,6 +12,9 @@ use http::{HeaderValue, StatusCode, header};
 use serde::Serialize;
 use std::cell::LazyCell;
 use utoipa::ToSchema;
+
+/// The field name used for errors that concern the whole body.
+pub(crate) const WHOLE_BODY: &str = "(body)";
 
 /// One invalid value in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]

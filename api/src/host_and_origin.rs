@@ -2,8 +2,8 @@
 //! that is open in a browser on it. Forms of other pages are also refused with keys.
 
 use crate::error::HttpProblem;
-use crate::media_type::MediaType;
 use crate::problem_type::ProblemType;
+use crate::request::media_type::MediaType;
 use crate::settings::ApiSettings;
 use chat::config::Auth;
 use http::{HeaderMap, HeaderValue, Method, Uri, header};

@@ -1,33 +1,30 @@
 //! The HTTP API of ChatSystem on top of `chat::ops`, and the server that accepts its connections.
 //!
-//! A request passes through `middleware` (context, rate limits, deadline), extractors (authentication in `auth`, the body in
-//! `body`), a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,
+//! A request passes through `middleware` (context, rate limits, deadline), the extractors in `request`,
+//! a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,
 //! access log). This crate contains no business rules and does not depend on drivers of databases or brokers.
 
 mod aliases;
-mod auth;
-mod body;
+mod auth_failures;
 mod client_address;
-mod conditions;
+mod context;
 mod cors;
 mod error;
-mod fields;
-mod foreign_pages;
-mod form;
+mod host_and_origin;
 mod limits;
-mod media_type;
 mod middleware;
 mod openapi;
 mod page;
-mod parameters;
 mod paths;
 mod problem_type;
+mod request;
 mod resources;
 mod responses;
 mod router;
 mod routes;
 mod serve;
 mod settings;
+mod state;
 mod streams;
 mod trace_context;
 

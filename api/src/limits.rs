@@ -3,23 +3,18 @@
 //!
 //! A request counts first against the limits of its client address. It counts against those of its application, or of the user
 //! who sent it, only after authentication, so that a client cannot use up the limit of another application or user.
-//!
-//! `AuthFailures` limits how often one address may send wrong credentials, also without other limits.
 
+use crate::auth_failures::refuse_unless_allowed;
 use crate::client_address::bucket_address;
+use crate::context::{NamedVerdict, RequestContext};
 use crate::error::HttpProblem;
-use crate::middleware::RequestContext;
-use crate::problem_type::ProblemType;
-use crate::router::ApiState;
+use crate::state::ApiState;
 use chat::clock;
 use chat::model::{AppId, User};
-use chat::ops::limits::{Rate, Rates, Verdict, take};
-use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
-use std::collections::{HashMap, HashSet};
+use chat::ops::limits::{Rate, Rates, Verdict};
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use std::fmt::Write;
-use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
@@ -50,9 +45,6 @@ impl RateLimitKey<'_> {
         }
     }
 }
-
-/// The verdict of a rate limit, with its name.
-pub(crate) type NamedVerdict = (&'static str, Verdict);
 
 /// Counts the request against the rate limits of `key`. Fails if one is exceeded.
 pub(crate) async fn count(
@@ -102,24 +94,6 @@ fn keep_strictest(known: &mut Vec<NamedVerdict>, (name, verdict): NamedVerdict) 
     }
 }
 
-/// `exceeded` says who has exceeded which limit.
-fn refuse_unless_allowed(
-    verdict: Verdict,
-    exceeded: impl FnOnce() -> String,
-) -> Result<(), HttpProblem> {
-    if verdict.allowed {
-        return Ok(());
-    }
-    let problem = HttpProblem::new(
-        ProblemType::RateLimited,
-        format!(
-            "{}; wait for the number of seconds in Retry-After",
-            exceeded()
-        ),
-    );
-    Err(problem.retry_after_s(verdict.retry_after_ms.div_ceil(1_000).max(1)))
-}
-
 /// Writes how many requests each limit still allows. Without limits, no headers are written.
 pub(crate) fn write_headers(verdicts: &[NamedVerdict], headers: &mut HeaderMap) {
     if verdicts.is_empty() {
@@ -145,84 +119,6 @@ pub(crate) fn write_headers(verdicts: &[NamedVerdict], headers: &mut HeaderMap) 
             name,
             HeaderValue::try_from(text).expect("names and numbers are visible ASCII"),
         );
-    }
-}
-
-/// Wrong credentials per second and address. A burst can have twice as many.
-const FAILURES_PER_SECOND: u32 = 20;
-const MAX_ADDRESSES: usize = 10_000;
-const MAX_CREDENTIALS: usize = 10_000;
-
-/// Limits how often one client address may send wrong credentials. Beyond the limit a credential is refused without
-/// looking it up, so that guessing costs the client more than the server.
-///
-/// Credentials that were valid before are still looked up, because many clients can share an address. Loopback
-/// addresses have no limit: they belong to a local proxy or to tests.
-#[derive(Default)]
-pub(crate) struct AuthFailures {
-    state: Mutex<State>,
-    hasher: RandomState,
-}
-
-#[derive(Default)]
-struct State {
-    /// The bucket of each address that has sent a wrong credential, see `chat::ops::limits`.
-    buckets: HashMap<IpAddr, i64>,
-    /// Hashes of credentials that were valid.
-    known: HashSet<u64>,
-}
-
-impl AuthFailures {
-    /// Returns the result of `authentication`, or `RateLimited` if the address has sent too many wrong credentials.
-    pub(crate) async fn limit<T>(
-        &self,
-        client: IpAddr,
-        headers: &HeaderMap,
-        authentication: impl Future<Output = Result<T, HttpProblem>>,
-    ) -> Result<T, HttpProblem> {
-        let credential = headers.get(header::AUTHORIZATION);
-        let client = bucket_address(client);
-        let Some(credential) = credential.filter(|_| !client.is_loopback()) else {
-            return authentication.await;
-        };
-        let credential = self.hasher.hash_one(credential.as_bytes());
-        let rate = Rate::per_second(FAILURES_PER_SECOND).expect("the rate is valid");
-        let is_known = {
-            let state = self.lock();
-            let is_known = state.known.contains(&credential);
-            if let Some(bucket) = state.buckets.get(&client).filter(|_| !is_known) {
-                refuse_unless_allowed(take(*bucket, rate, clock::now()).0, || {
-                    format!(
-                        "this client address has exceeded the limit of {FAILURES_PER_SECOND} wrong credentials per second"
-                    )
-                })?;
-            }
-            is_known
-        };
-        let result = authentication.await;
-        match &result {
-            Ok(_) if !is_known => {
-                let known = &mut self.lock().known;
-                if known.len() >= MAX_CREDENTIALS {
-                    known.clear();
-                }
-                known.insert(credential);
-            }
-            Err(problem) if problem.problem_type == ProblemType::Unauthenticated => {
-                let (now, buckets) = (clock::now(), &mut self.lock().buckets);
-                if buckets.len() >= MAX_ADDRESSES {
-                    buckets.retain(|_, bucket| *bucket > now.get() * 1_000);
-                }
-                let bucket = buckets.entry(client).or_default();
-                *bucket = take(*bucket, rate, now).1;
-            }
-            _ => {}
-        }
-        result
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

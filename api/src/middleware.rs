@@ -4,87 +4,33 @@
 //! This is one middleware instead of a stack of layers, so that the order of the steps is easy to read.
 
 use crate::client_address::client_address;
+use crate::context::{NamedVerdict, REQUEST_TIMEOUT, RequestContext};
 use crate::error::HttpProblem;
-use crate::foreign_pages::{refuse_foreign_forms, refuse_foreign_pages};
-use crate::limits::{self, NamedVerdict, RateLimitKey};
+use crate::host_and_origin::{refuse_foreign_forms, refuse_foreign_pages};
+use crate::limits::{self, RateLimitKey};
 use crate::paths;
 use crate::problem_type::ProblemType;
-use crate::router::ApiState;
 use crate::serve::Connection;
+use crate::state::ApiState;
 use crate::trace_context::{
     REQUEST_ID, TRACEPARENT, caller_traceparent, new_traceparent, request_id,
 };
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use chat::command::Origin;
-use chat::model::{AppId, KeyId};
+use chat::model::AppId;
 use chat::{clock, traces};
 use futures::FutureExt;
-use http::request::Parts;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::Instant;
+use std::sync::Arc;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// Timeout for publishing a command. When it expires, the response is `outcome-unknown` with the number and id.
-/// It is shorter than the timeout of the request, because that response could not contain them.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(14);
 /// The status in logs and metrics if the client disconnects before the response, as in nginx.
 const DISCONNECTED: u16 = 499;
 /// Maximum size of path, query and headers together.
 const MAX_HEAD_BYTES: usize = 32 * 1024;
-
-/// The context of a request, shared by the middleware and the extractors.
-#[derive(Debug)]
-pub(crate) struct RequestContext {
-    pub(crate) method: Method,
-    /// Visible ASCII, 1 to 128 characters.
-    pub(crate) request_id: String,
-    /// W3C Trace Context, with a span id created by this server.
-    pub(crate) traceparent: String,
-    pub(crate) client: IpAddr,
-    pub(crate) started: Instant,
-    record: Mutex<RequestRecord>,
-}
-
-/// What changes while a request is processed.
-#[derive(Debug, Default)]
-pub(crate) struct RequestRecord {
-    pub(crate) tenant: Option<AppId>,
-    /// The application's key that was sent.
-    pub(crate) key: Option<KeyId>,
-    /// The strictest verdict so far of each rate limit.
-    pub(crate) verdicts: Vec<NamedVerdict>,
-    /// Held while the request is processed, except while its body arrives.
-    pub(crate) permit: Option<OwnedSemaphorePermit>,
-}
-
-impl RequestContext {
-    /// The context that the middleware of every route has added.
-    pub(crate) fn of(parts: &Parts) -> Arc<Self> {
-        let context = parts.extensions.get::<Arc<Self>>();
-        Arc::clone(context.expect("the middleware of every route adds a context"))
-    }
-
-    pub(crate) fn record<T>(&self, access: impl FnOnce(&mut RequestRecord) -> T) -> T {
-        access(&mut self.record.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    /// The request id and trace context that are attached to each queued command.
-    pub(crate) fn origin(&self) -> Origin {
-        Origin {
-            request_id: Some(self.request_id.clone()),
-            traceparent: Some(self.traceparent.clone()),
-            deadline: Some(self.started + COMMAND_TIMEOUT),
-        }
-    }
-}
 
 /// `route` names the route in logs and metrics.
 pub(crate) async fn handle(
@@ -103,14 +49,12 @@ pub(crate) async fn handle(
     // Identifies the request and its trace, unless the client has sent ids.
     let id = u128::from_be_bytes(clock::random_bytes());
     let untraced = || new_traceparent(caller, id, clock::random_u64());
-    let context = Arc::new(RequestContext {
-        method: request.method().clone(),
-        request_id: request_id(headers, id),
-        traceparent: span.traceparent().unwrap_or_else(untraced),
+    let context = Arc::new(RequestContext::new(
+        request.method().clone(),
+        request_id(headers, id),
+        span.traceparent().unwrap_or_else(untraced),
         client,
-        started: Instant::now(),
-        record: Mutex::default(),
-    });
+    ));
     request.extensions_mut().insert(Arc::clone(&context));
     let mut access = Access {
         context,

@@ -6,11 +6,12 @@
 
 mod events;
 
-use crate::auth::{CHAT, KEY, MESSAGE, TOKEN, USER};
-use crate::conditions::IF_MATCH;
 use crate::error::ProblemDocument;
-use crate::parameters::{CAN_BE_EMPTY, IDEMPOTENCY_KEY};
 use crate::problem_type::ProblemType;
+use crate::request::conditions::IF_MATCH;
+use crate::request::idempotency::IDEMPOTENCY_KEY;
+use crate::request::path::{CHAT, KEY, MESSAGE, TOKEN, USER};
+use crate::request::query::CAN_BE_EMPTY;
 use crate::resources::{ChatMember, DeletedChat, DeletedMessage, ReadPosition};
 use crate::routes::webhooks::WEBHOOK;
 use serde_json::{Map, Value, json};

@@ -1,7 +1,6 @@
 //! Translates between the paths of the router and those that clients see: they may have extra slashes, and a proxy may
 //! publish the API under a prefix, which it passes on or removes from requests.
 
-use crate::router::BASE_PATH;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -9,6 +8,8 @@ use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
 use std::sync::Arc;
 
+/// Every path also works without it.
+pub(crate) const BASE_PATH: &str = "/api/v1";
 const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
 
 /// The prefix that `remove_own_prefix` has removed from the path of a request.

@@ -1,7 +1,7 @@
 //! The responses that several routes have in common: lists, and what is accepted but not stored yet.
 
-use crate::fields::Field;
-use crate::parameters::encode;
+use crate::request::fields::Field;
+use crate::request::query::encode;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use chat::model::{self, Number};

@@ -1,15 +1,13 @@
 //! The router of the API and its OpenAPI document, built from the same list of routes. The document describes each
 //! route once, but the router serves it under several paths: with and without `/api/v1`, and under its `aliases`.
 
-use crate::body::MAX_BODY_BYTES;
 use crate::error::HttpProblem;
-use crate::limits::AuthFailures;
-use crate::problem_type::ProblemType;
+use crate::paths::BASE_PATH;
 use crate::routes::{
-    applications, chats, events, global, members, messages, reads, search, webhooks,
+    administration, applications, chats, events, members, messages, reads, search, webhooks,
 };
 use crate::settings::ApiSettings;
-use crate::streams::StreamPlaces;
+use crate::state::ApiState;
 use crate::{aliases, cors, middleware, openapi, page, paths};
 use axum::extract::{Request, State};
 use axum::middleware::{from_fn_with_state, map_response};
@@ -21,52 +19,11 @@ use chat::ports::Limiter;
 use http::{HeaderValue, StatusCode, header};
 use serde_json::{Value, json};
 use std::sync::{Arc, LazyLock};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower::Layer;
 use tower::util::MapRequestLayer;
 use utoipa::OpenApi;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use utoipa_swagger_ui::{Config, SwaggerUi};
-
-/// Every path also works without it.
-pub(crate) const BASE_PATH: &str = "/api/v1";
-/// Requests processed concurrently. Further requests are refused with 503, not queued.
-const MAX_IN_FLIGHT: usize = 512;
-
-/// The state that all requests share.
-pub(crate) struct ApiState {
-    pub(crate) ops: Ops,
-    pub(crate) limiter: Arc<dyn Limiter>,
-    pub(crate) settings: ApiSettings,
-    pub(crate) auth_failures: AuthFailures,
-    /// A permit for each byte of the bodies that have not arrived completely.
-    pub(crate) body_memory: Semaphore,
-    in_flight: Arc<Semaphore>,
-    pub(crate) streams: StreamPlaces,
-}
-
-impl ApiState {
-    pub(crate) fn new(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Self {
-        Self {
-            streams: StreamPlaces::new(settings.max_streams),
-            ops,
-            limiter,
-            settings,
-            auth_failures: AuthFailures::default(),
-            body_memory: Semaphore::new(MAX_IN_FLIGHT * MAX_BODY_BYTES),
-            in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
-        }
-    }
-
-    /// A permit to process a request. Fails if too many requests are processed concurrently.
-    pub(crate) fn acquire_permit(&self) -> Result<OwnedSemaphorePermit, HttpProblem> {
-        let permit = Arc::clone(&self.in_flight).try_acquire_owned();
-        permit.map_err(|_| {
-            let detail = "too many concurrent requests, nothing was done";
-            HttpProblem::new(ProblemType::Busy, detail).retry_after_s(1)
-        })
-    }
-}
 
 /// The router of the whole HTTP API. `ops` and `limiter` determine the backends it runs on.
 pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Router {
@@ -171,7 +128,7 @@ fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
         reads::routes(),
         events::routes(),
         webhooks::routes(),
-        global::routes(),
+        administration::routes(),
     ]
     .into_iter()
     .flatten()

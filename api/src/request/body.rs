@@ -1,13 +1,13 @@
 //! Receives request bodies, limited in size and time, and parses them as JSON or as a form. `fields` reads their fields.
 
-use crate::error::HttpProblem;
-use crate::fields::{self, Fields, RequestBody, WHOLE_BODY, json_type};
-use crate::form::{self, Pair};
-use crate::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
-use crate::middleware::RequestContext;
+use super::fields::{self, Fields, RequestBody, json_type};
+use super::form::{self, Pair};
+use super::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
+use crate::context::RequestContext;
+use crate::error::{HttpProblem, WHOLE_BODY};
 use crate::problem_type::ProblemType;
-use crate::router::ApiState;
 use crate::serve::BODY_TIMEOUT;
+use crate::state::{ApiState, MAX_BODY_BYTES};
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
@@ -23,8 +23,6 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
-
-pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
 
 /// The parsed body of a request.
 pub(crate) struct ParsedBody<T>(pub(crate) T);

@@ -4,8 +4,9 @@
 //! number of messages: GET shows it, so it counts for `If-None-Match`. An edit does not depend on it, so `If-Match`
 //! ignores it.
 
+use super::prefer::{MAX_WAIT_S, WaitPreference};
+use super::refuse_header;
 use crate::error::HttpProblem;
-use crate::parameters::{MAX_WAIT_S, WaitPreference, refuse_header};
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
 use chat::command::Origin;

@@ -4,15 +4,12 @@
 //! serde's derive is not used because it stops at the first error. Here all errors are reported together, each with a
 //! suggested fix.
 
-use crate::error::{FieldError, HttpProblem, refuse_invalid, remove_or_use};
+use crate::error::{FieldError, HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
 use chat::model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-
-/// The field name used for errors that concern the whole body.
-pub(crate) const WHOLE_BODY: &str = "(body)";
 
 /// A type that can be read from the body of a request.
 pub(crate) trait RequestBody: Sized {

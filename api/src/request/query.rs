@@ -1,23 +1,14 @@
-//! Extractors for the parameters of a request: its query string, `Idempotency-Key` and `Prefer`.
-//!
-//! `Query` reads parameter by parameter and collects all errors until `finish`. Every POST, PUT and PATCH uses
-//! one of the extractors for `Idempotency-Key`: the header is applied or refused, never ignored. DELETE ignores it.
+//! Parses query strings. All errors are reported together, and unknown parameters are refused.
 
+use super::fields::parse_in_range;
+use super::form;
 use crate::error::{FieldError, HttpProblem, refuse_invalid, remove_or_use};
-use crate::fields::parse_in_range;
-use crate::form;
 use axum::extract::FromRequestParts;
-use axum::response::Response;
-use chat::error::Result as ChatResult;
-use chat::model::{IdempotencyKey, InvalidValue, Number};
-use chat::ops::MaybeStored;
+use chat::model::{InvalidValue, Number};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
-use std::time::Duration;
-use tokio::time::Instant;
 
 /// Parameters whose only purpose is that no cache answers: jQuery adds `_=1700000000`, and Ext JS `_dc=1700000000`.
 const CACHE_BUSTERS: [&str; 2] = ["_", "_dc"];
@@ -181,155 +172,6 @@ pub(crate) fn encode(text: &str) -> String {
         .remove(b'_')
         .remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
-}
-
-/// The `Idempotency-Key` header.
-pub(crate) struct Idempotency(pub(crate) Option<IdempotencyKey>);
-
-pub(crate) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
-
-impl<S: Sync> FromRequestParts<S> for Idempotency {
-    type Rejection = HttpProblem;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        let mut values = parts.headers.get_all(IDEMPOTENCY_KEY).iter();
-        let Some(value) = values.next() else {
-            return Ok(Self(None));
-        };
-        if values.next().is_some() {
-            return Err(HttpProblem::invalid_field(
-                IDEMPOTENCY_KEY,
-                "is given more than once",
-                "send it once",
-            ));
-        }
-        // A value that is not visible ASCII is treated as an empty key, which is refused.
-        IdempotencyKey::parse(value.to_str().unwrap_or_default())
-            .map(|key| Self(Some(key)))
-            .map_err(|invalid| HttpProblem::invalid_value(IDEMPOTENCY_KEY, invalid))
-    }
-}
-
-/// Refuses the header for a response with a new secret. The secret is not stored, so the response cannot be
-/// replayed.
-pub(crate) struct NotReplayable;
-
-impl<S: Sync> FromRequestParts<S> for NotReplayable {
-    type Rejection = HttpProblem;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        refuse_header(
-            &parts.headers,
-            IDEMPOTENCY_KEY,
-            "is not supported here, because the new secret is shown only once",
-            "leave it out; if the response is lost, delete what was created and create it again",
-        )
-        .map(|()| Self)
-    }
-}
-
-/// Refuses the header for a request that is idempotent without it. The key would not be stored, so a second request
-/// with another body could not be refused.
-pub(crate) struct AlreadyIdempotent;
-
-impl<S: Sync> FromRequestParts<S> for AlreadyIdempotent {
-    type Rejection = HttpProblem;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        refuse_header(
-            &parts.headers,
-            IDEMPOTENCY_KEY,
-            "is not supported here, because repeating this request changes nothing",
-            "leave it out; if the response is lost, send the same request again",
-        )
-        .map(|()| Self)
-    }
-}
-
-/// Fails if the request has this header. If it were ignored, the client would rely on an effect that it does not have.
-pub(crate) fn refuse_header(
-    headers: &HeaderMap,
-    name: &str,
-    problem: &str,
-    fix: &str,
-) -> Result<(), HttpProblem> {
-    match headers.contains_key(name) {
-        false => Ok(()),
-        true => Err(HttpProblem::invalid_field(name, problem, fix)),
-    }
-}
-
-/// `Prefer: wait=N` (RFC 7240, 4.3): how long the response may be delayed, at most 10 seconds.
-#[derive(Clone, Copy)]
-pub(crate) struct WaitPreference {
-    /// `None` if the client did not send the preference.
-    seconds: Option<u64>,
-    received_at: Instant,
-}
-
-const PREFER: &str = "Prefer";
-pub(crate) const MAX_WAIT_S: u64 = 10;
-
-impl WaitPreference {
-    /// An invalid preference is ignored, as RFC 7240 requires.
-    pub(crate) fn of(headers: &HeaderMap) -> Self {
-        let values = headers
-            .get_all(PREFER)
-            .iter()
-            .filter_map(|value| value.to_str().ok());
-        let mut preferences = values
-            .flat_map(|value| value.split([',', ';']))
-            .map(str::trim);
-        let seconds = preferences.find_map(|preference| {
-            let (name, value) = preference.split_once('=')?;
-            let value = value.trim().trim_matches('"');
-            name.trim()
-                .eq_ignore_ascii_case("wait")
-                .then(|| value.parse::<u64>().ok())
-                .flatten()
-        });
-        Self {
-            seconds: seconds.map(|seconds| seconds.min(MAX_WAIT_S)),
-            received_at: Instant::now(),
-        }
-    }
-
-    /// How much longer the response may be delayed. `None` if the client did not send the preference.
-    pub(crate) fn time_left(self) -> Option<Duration> {
-        let wait = Duration::from_secs(self.seconds?);
-        Some(wait.saturating_sub(self.received_at.elapsed()))
-    }
-
-    /// After a create was accepted: the object as soon as it is stored. `None` if the client does not wait for it, or
-    /// not long enough. `read` waits as long as it is told.
-    pub(crate) async fn for_created<T, F>(self, read: impl FnOnce(Duration) -> F) -> Option<T>
-    where
-        F: Future<Output = ChatResult<MaybeStored<T>>>,
-    {
-        match read(self.time_left()?).await {
-            Ok(MaybeStored::Stored(object)) => Some(object),
-            // The create remains accepted, so this is no error.
-            Ok(MaybeStored::Processing) | Err(_) => None,
-        }
-    }
-
-    /// Adds `Preference-Applied`, if the client sent the preference.
-    pub(crate) fn add_to(self, mut response: Response) -> Response {
-        if let Some(seconds) = self.seconds {
-            let applied = HeaderValue::try_from(format!("wait={seconds}"));
-            let applied = applied.expect("a number is visible ASCII");
-            response.headers_mut().insert("preference-applied", applied);
-        }
-        response
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for WaitPreference {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self::of(&parts.headers))
-    }
 }
 
 #[cfg(test)]

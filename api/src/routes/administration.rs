@@ -2,14 +2,17 @@
 //! application in the body.
 
 use super::messages::{AcceptedOrMessage, created};
-use crate::auth::{Admin, authenticate_application, credential};
-use crate::body::ParsedBody;
 use crate::error::HttpProblem;
-use crate::fields::{Fields, RequestBody};
-use crate::parameters::{Idempotency, NoQuery, Query, WaitPreference};
+use crate::paths::BASE_PATH;
+use crate::request::auth::{Admin, authenticate_application, credential};
+use crate::request::body::ParsedBody;
+use crate::request::fields::{Fields, RequestBody};
+use crate::request::idempotency::Idempotency;
+use crate::request::prefer::WaitPreference;
+use crate::request::query::{NoQuery, Query};
 use crate::resources::{AdminChat, AdminMessage};
 use crate::responses::{List, list_response};
-use crate::router::{ApiState, BASE_PATH};
+use crate::state::ApiState;
 use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
 use chat::model::{AppId, ChatKey, InvalidValue, MessageKey, Number};

@@ -1,16 +1,18 @@
 //! Applications, their quotas and keys.
 
-use crate::auth::{Admin, KEY, TenantRequest, path_parameter};
-use crate::body::{EditBody, NoBody, ParsedBody};
-use crate::conditions::Unconditional;
 use crate::error::HttpProblem;
-use crate::fields::{Fields, RequestBody};
-use crate::parameters::{AlreadyIdempotent, Idempotency, NoQuery, NotReplayable, Query};
+use crate::request::auth::{Admin, TenantRequest};
+use crate::request::body::{EditBody, NoBody, ParsedBody};
+use crate::request::conditions::Unconditional;
+use crate::request::fields::{Fields, RequestBody};
+use crate::request::idempotency::{AlreadyIdempotent, Idempotency, NotReplayable};
+use crate::request::path::{KEY, path_parameter};
+use crate::request::query::{NoQuery, Query};
 use crate::resources::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, PageMeta,
 };
 use crate::responses::{List, ProcessingStatus, json, set_location, set_next_link};
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::{RawPathParams, State};
 use axum::response::{IntoResponse, Response};
 use chat::model::{Access, InvalidValue, Millis, Name, Quota, Token};

@@ -1,16 +1,19 @@
 //! Chats of an application, and their gaps.
 
-use crate::auth::{ChatNumber, ChatRequest, TenantRequest};
-use crate::body::{EditBody, NoBody, ParsedBody};
-use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
-use crate::fields::{Fields, RequestBody};
-use crate::parameters::{Idempotency, NoQuery, Query, WaitPreference};
+use crate::request::auth::{ChatRequest, TenantRequest};
+use crate::request::body::{EditBody, NoBody, ParsedBody};
+use crate::request::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
+use crate::request::fields::{Fields, RequestBody};
+use crate::request::idempotency::Idempotency;
+use crate::request::path::ChatNumber;
+use crate::request::prefer::WaitPreference;
+use crate::request::query::{NoQuery, Query};
 use crate::resources::{Chat, Gap};
 use crate::responses::{
     Accepted, List, NotYetStored, deleted, json, list_response, not_yet_stored, result_or_accepted,
 };
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use chat::model;

@@ -1,13 +1,15 @@
 //! Changes of an application as they happen: a stream of server-sent events
 //! (<https://html.spec.whatwg.org/multipage/server-sent-events.html>), or page by page, where a proxy buffers streams.
 
-use crate::auth::{CallerRequest, TenantRequest, verify};
 use crate::error::HttpProblem;
-use crate::parameters::{Query, WaitPreference};
+use crate::request::auth::{CallerRequest, TenantRequest, verify};
+use crate::request::long_request::LongRequest;
+use crate::request::prefer::WaitPreference;
+use crate::request::query::Query;
 use crate::resources::{Chat, ChatMember, DeletedChat, DeletedMessage, Message, ReadPosition};
 use crate::responses::json;
-use crate::router::ApiState;
-use crate::streams::{LongRequest, StreamPlace};
+use crate::state::ApiState;
+use crate::streams::StreamPermit;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -108,7 +110,7 @@ async fn follow(
     if !accepts_stream(&headers) {
         return page(&api, &tenant, listener, after, wait, &request).await;
     }
-    let place = request.take_place(&api, &tenant)?;
+    let permit = request.acquire_stream_permit(&api, &tenant)?;
     let mut credentials = HeaderMap::new();
     if let Some(key) = headers.get(header::AUTHORIZATION) {
         credentials.insert(header::AUTHORIZATION, key.clone());
@@ -121,7 +123,7 @@ async fn follow(
         shutdown: request.shutdown(),
         listener: listener.with_signals(),
         api,
-        _place: place,
+        _permit: permit,
     };
     Ok(events.into_response())
 }
@@ -179,16 +181,16 @@ async fn page(
     // The first request only gets a position, after which the client reads the lists.
     if after.is_some() {
         // A user may have to be looked for in thousands of changes.
-        let place = match &tenant.user {
-            Some(_) => Some(request.take_place(api, tenant)?),
+        let permit = match &tenant.user {
+            Some(_) => Some(request.acquire_stream_permit(api, tenant)?),
             None => None,
         };
         let time_left = wait.time_left().filter(|time_left| !time_left.is_zero());
         next = listener.next_ready(time_left.is_none()).await?;
         if let (None, Some(time_left)) = (&next, time_left) {
-            let _place = match place {
-                Some(place) => place,
-                None => request.take_place(api, tenant)?,
+            let _permit = match permit {
+                Some(permit) => permit,
+                None => request.acquire_stream_permit(api, tenant)?,
             };
             let shutdown = request.shutdown();
             next = tokio::select! {
@@ -287,7 +289,7 @@ struct EventStream {
     authenticated_at: Instant,
     heartbeats: Interval,
     shutdown: CancellationToken,
-    _place: StreamPlace,
+    _permit: StreamPermit,
 }
 
 impl IntoResponse for EventStream {

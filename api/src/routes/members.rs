@@ -1,13 +1,15 @@
 //! Users: their tokens, and the chats of which they are members.
 
-use crate::auth::{ChatNumber, TenantRequest, UserName};
-use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
-use crate::fields::{Field, Fields, RequestBody, whole_number};
-use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
+use crate::request::auth::TenantRequest;
+use crate::request::body::{NoBody, ParsedBody};
+use crate::request::fields::{Field, Fields, RequestBody, whole_number};
+use crate::request::idempotency::AlreadyIdempotent;
+use crate::request::path::{ChatNumber, UserName};
+use crate::request::query::{NoQuery, Query};
 use crate::resources::{Member, UserToken};
 use crate::responses::{self, List, list_response};
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use chat::clock;

@@ -1,18 +1,21 @@
 //! Messages of a chat.
 
 use super::search;
-use crate::auth::{ChatNumber, ChatRequest, MessageNumbers, TenantRequest};
-use crate::body::{EditBody, NoBody, ParsedBody};
-use crate::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
 use crate::error::HttpProblem;
-use crate::fields::{Fields, RequestBody};
-use crate::parameters::{Idempotency, NoQuery, Query, WaitPreference};
 use crate::problem_type::ProblemType;
+use crate::request::auth::{ChatRequest, TenantRequest};
+use crate::request::body::{EditBody, NoBody, ParsedBody};
+use crate::request::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
+use crate::request::fields::{Fields, RequestBody};
+use crate::request::idempotency::Idempotency;
+use crate::request::path::{ChatNumber, MessageNumbers};
+use crate::request::prefer::WaitPreference;
+use crate::request::query::{NoQuery, Query};
 use crate::resources::{Message, MessageList, MessageStatus, Status, rfc3339};
 use crate::responses::{
     Accepted, NotYetStored, deleted, json, not_yet_stored, result_or_accepted, set_next_link,
 };
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use chat::model::{self, Content, InvalidValue, Number, TenantId};

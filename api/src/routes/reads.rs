@@ -1,14 +1,16 @@
 //! What users have read, and who is typing.
 
-use crate::auth::{CallerRequest, ChatNumber, ChatRequest, TenantRequest, UserName};
-use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
-use crate::fields::{Fields, RequestBody};
-use crate::parameters::{AlreadyIdempotent, NoQuery, Query};
 use crate::problem_type::ProblemType;
+use crate::request::auth::{CallerRequest, ChatRequest, TenantRequest};
+use crate::request::body::{NoBody, ParsedBody};
+use crate::request::fields::{Fields, RequestBody};
+use crate::request::idempotency::AlreadyIdempotent;
+use crate::request::path::{ChatNumber, UserName};
+use crate::request::query::{NoQuery, Query};
 use crate::resources::MemberChat;
 use crate::responses::{List, list_response};
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use chat::clock;

@@ -1,12 +1,13 @@
 //! Full-text search of messages, in a chat or in a whole application.
 
-use crate::auth::{ChatNumber, ChatRequest, TenantRequest};
 use crate::error::HttpProblem;
-use crate::fields::parse_time;
-use crate::parameters::Query;
+use crate::request::auth::{ChatRequest, TenantRequest};
+use crate::request::fields::parse_time;
+use crate::request::path::ChatNumber;
+use crate::request::query::Query;
 use crate::resources::Message;
 use crate::responses::{json, set_next_link};
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use chat::model::{Author, InvalidValue, Millis, Number};

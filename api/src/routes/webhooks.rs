@@ -1,13 +1,15 @@
 //! Webhooks of an application: their settings, and whether they work. Workers send the requests.
 
-use crate::auth::{TenantRequest, path_parameter};
-use crate::body::{NoBody, ParsedBody};
 use crate::error::HttpProblem;
-use crate::fields::{Field, Fields, RequestBody, json_type};
-use crate::parameters::{AlreadyIdempotent, NoQuery, NotReplayable};
+use crate::request::auth::TenantRequest;
+use crate::request::body::{NoBody, ParsedBody};
+use crate::request::fields::{Field, Fields, RequestBody, json_type};
+use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
+use crate::request::path::path_parameter;
+use crate::request::query::NoQuery;
 use crate::resources::rfc3339;
 use crate::responses::{List, json, set_location};
-use crate::router::ApiState;
+use crate::state::ApiState;
 use axum::extract::{RawPathParams, State};
 use axum::response::{IntoResponse, Response};
 use chat::model::{self, InvalidValue, WebhookState, WebhookUrl};

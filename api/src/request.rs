@@ -1,0 +1,29 @@
+//! Extractors: they turn the parts of a request into valid values, or refuse the request.
+
+pub(crate) mod auth;
+pub(crate) mod body;
+pub(crate) mod conditions;
+pub(crate) mod fields;
+mod form;
+pub(crate) mod idempotency;
+pub(crate) mod long_request;
+pub(crate) mod media_type;
+pub(crate) mod path;
+pub(crate) mod prefer;
+pub(crate) mod query;
+
+use crate::error::HttpProblem;
+use http::HeaderMap;
+
+/// Fails if the request has this header. If it were ignored, the client would rely on an effect that it does not have.
+fn refuse_header(
+    headers: &HeaderMap,
+    name: &str,
+    problem: &str,
+    fix: &str,
+) -> Result<(), HttpProblem> {
+    match headers.contains_key(name) {
+        false => Ok(()),
+        true => Err(HttpProblem::invalid_field(name, problem, fix)),
+    }
+}

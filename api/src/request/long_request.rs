@@ -1,0 +1,50 @@
+//! What a response that takes long needs from its request.
+
+use super::auth::TenantRequest;
+use crate::context::RequestContext;
+use crate::error::HttpProblem;
+use crate::serve::Connection;
+use crate::state::ApiState;
+use crate::streams::StreamPermit;
+use axum::extract::FromRequestParts;
+use http::request::Parts;
+use std::convert::Infallible;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) struct LongRequest {
+    context: Arc<RequestContext>,
+    /// `None` if the request did not arrive over a connection of `serve`.
+    connection: Option<Arc<Connection>>,
+}
+
+impl<S: Sync> FromRequestParts<S> for LongRequest {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self {
+            context: RequestContext::of(parts),
+            connection: parts.extensions.get::<Arc<Connection>>().cloned(),
+        })
+    }
+}
+
+impl LongRequest {
+    /// Exchanges the permit of the request for that of a stream. Fails if there is none left.
+    pub(crate) fn acquire_stream_permit(
+        &self,
+        api: &ApiState,
+        tenant: &TenantRequest,
+    ) -> Result<StreamPermit, HttpProblem> {
+        let (app, user) = (tenant.id.app(), tenant.user.as_ref());
+        let permit = api.streams.acquire(app, user, self.connection.as_ref())?;
+        self.context.record(|record| record.permit = None);
+        Ok(permit)
+    }
+
+    /// Cancelled when the server stops.
+    pub(crate) fn shutdown(&self) -> CancellationToken {
+        let connection = self.connection.as_ref();
+        connection.map_or_else(CancellationToken::new, |open| open.shutdown.clone())
+    }
+}
