@@ -19,7 +19,7 @@ TEST := cargo test --locked --workspace --features $(EVERYTHING)
 # Prints how long each test took. The option is unstable, which tests/scripts/test-runner permits.
 TIMES := --config 'target."cfg(all())".runner=["$(CURDIR)/tests/scripts/test-runner"]' -- -Zunstable-options --report-time
 # What these targets compile is linted, too, so that `make lint` and the tests need only one build.
-lint generated test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/scripts/lint
+lint generated programs test test-long test-control-plane soak monitoring e2e e2e-long: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/scripts/lint
 # Generated input is the same in each run, so that no change fails by chance.
 test: export PROPTEST_RNG_SEED := 1
 # The servers run only for minutes, see tests/scripts/offline/stack.
@@ -28,7 +28,7 @@ CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY_ROOT := $(HOME)/.cache/chatsystem/cargo-deny-$(CARGO_DENY_VERSION)
 CARGO_DENY := $(CARGO_DENY_ROOT)/bin/cargo-deny
 
-.PHONY: help run run-stack test test-as-root test-long test-control-plane soak check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
+.PHONY: help run run-stack programs test test-as-root test-long test-control-plane soak check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
 
 help: ## list the targets
 	@echo "ChatSystem: make run, then follow what it prints."
@@ -41,7 +41,12 @@ run: ## build and start the chat on 127.0.0.1:8080, data in ./data (PROFILE=dev 
 run-stack: ## the same as several processes on real servers, which it starts if needed; make stack-down stops them
 	@PROFILE=$(PROFILE) tests/scripts/run-stack
 
-test: ## run the tests that need no Kubernetes, on the servers it can start; ends with what was skipped
+# Cargo builds a program for tests only if they are in its package. With --test, the dependencies get the same features as
+# in the tests, and are not compiled again.
+programs: ## build the programs that the tests in tests/programs start
+	cargo build --locked --workspace --features $(EVERYTHING) --bins --test programs
+
+test: programs ## run the tests that need no Kubernetes, on the servers it can start; ends with what was skipped
 	tests/scripts/skips tests/scripts/stack with $(TEST) --tests $(TIMES)
 
 # Root builds in its own home directory, so that all files in yours remain yours.
@@ -49,8 +54,8 @@ test-as-root: ## run all tests with sudo, skipping nothing: installs Debian pack
 	sudo --set-home env "PATH=$$PATH" "RUSTUP_HOME=$$(rustup show home)" FAIL_ON_SKIP=1 \
 		bash -c 'CARGO_TARGET_DIR=$$HOME/.cache/chatsystem/target make test'
 
-test-long: ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
-	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test it -- campaigns
+test-long: programs ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
+	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test programs -- campaigns
 	MUTATIONS=1000 KILL_EVERY=1 tests/scripts/offline/control-plane $(TEST) --test control_plane -- mutate kill
 
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops
@@ -71,8 +76,8 @@ generated: ## regenerate crds/, the expected children of the samples, and the ch
 	done
 	@tests/scripts/charts/copies
 
-soak: ## load and random kills on a cluster for MINUTES=2, then check that no guarantee was broken
-	SOAK_MINUTES=$(MINUTES) STEPS=soak tests/scripts/stack with tests/scripts/resumable soak $(TEST) --test it -- soak
+soak: programs ## load and random kills on a cluster for MINUTES=2, then check that no guarantee was broken
+	SOAK_MINUTES=$(MINUTES) STEPS=soak tests/scripts/stack with tests/scripts/resumable soak $(TEST) --test programs -- soak
 
 check: fmt lint no-drivers ## format, lints, and what the programs may link
 
@@ -163,6 +168,6 @@ charts: ## lint the charts, validate their objects against three Kubernetes vers
 	@tests/scripts/monitoring/check
 	@tests/scripts/release
 
-monitoring: ## run Prometheus on running programs: every panel, rule and alert must find its data
+monitoring: programs ## run Prometheus on running programs: every panel, rule and alert must find its data
 	PATH="$$(tests/scripts/offline/fetch tools):$$(tests/scripts/offline/fetch kubernetes):$$PATH" tests/scripts/stack with tests/scripts/offline/control-plane \
-		$(TEST) --test it -- --ignored --exact --nocapture prometheus::every_panel_rule_and_alert_finds_its_data
+		$(TEST) --test programs -- --ignored --exact --nocapture prometheus::every_panel_rule_and_alert_finds_its_data

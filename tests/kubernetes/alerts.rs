@@ -3,16 +3,16 @@
 mod reasons;
 
 use crate::prometheus::{install_prometheus, remove_prometheus};
-use e2e::client::Client;
-use e2e::dashboards::{rules, text};
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System};
-use e2e::prometheus::Prometheus;
-use e2e::traffic::{new_application, send_traffic};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+use testkit::client::Client;
+use testkit::dashboards::{rules, text};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System};
+use testkit::prometheus::Prometheus;
+use testkit::traffic::{new_application, send_traffic};
 use tokio::task::JoinSet;
 
 /// Alerts that cannot fire in this test, and why.

@@ -1,9 +1,9 @@
 //! A ChatApplication on a real API: clients use the keys in its Secret.
 
-use e2e::client::Client;
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System, repository};
 use serde_json::json;
+use testkit::client::Client;
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System, repository};
 
 const SECRET: &str = "billing-credentials";
 

@@ -2,11 +2,11 @@
 //! interfere.
 
 use crate::load_test::LoadTest;
-use e2e::kubernetes::{System, repository};
-use e2e::process::Process;
 use serde_json::{Value, json};
 use std::io::Read;
 use std::process::Command;
+use testkit::kubernetes::{System, repository};
+use testkit::process::Process;
 
 const AUTOSCALER: &str = "horizontalpodautoscaler/acme-api";
 

@@ -1,10 +1,10 @@
 //! The charts: their objects, their own tests, and what an upgrade or a removal must keep.
 
-use e2e::kubernetes::{Children, Installer, System, repository};
-use e2e::tour;
 use serde_json::{Value, json};
 use std::fs::DirEntry;
 use std::path::Path;
+use testkit::kubernetes::{Children, Installer, System, repository};
+use testkit::tour;
 
 /// A namespace without any objects.
 const EMPTY: &str = "--namespace=default";

@@ -3,11 +3,11 @@
 //! Clients use the system all the time.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
-use e2e::checker::{Invocation, Operation, OperationResult};
-use e2e::eventually::eventually;
-use e2e::kubernetes::{Children, NEXT_VERSION, NODES, SOON, System, VERSION, docker, fetched};
 use serde_json::{Value, json};
 use std::time::Duration;
+use testkit::checker::{Invocation, Operation, OperationResult};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{Children, NEXT_VERSION, NODES, SOON, System, VERSION, docker, fetched};
 
 const BACKUP: &str = "/var/lib/chatsystem-backup.db";
 /// The kubelet runs the control plane as long as its manifests are in `MANIFESTS`.

@@ -2,10 +2,10 @@
 //! an Ingress again. The HTTPRoute is requested before the cluster knows this kind. The operator checks once a minute which
 //! kinds there are.
 
-use e2e::kubernetes::{System, fetched};
-use e2e::tour;
 use serde_json::json;
 use std::time::Instant;
+use testkit::kubernetes::{System, fetched};
+use testkit::tour;
 
 const HOST: &str = "chat.localhost";
 

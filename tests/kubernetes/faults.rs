@@ -5,9 +5,11 @@ mod user_changes;
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
 use crate::passwords::{assert_absent, passwords};
-use e2e::eventually::eventually;
-use e2e::kubernetes::{DEPLOYMENTS, Installer, NEXT_VERSION, NODES, SOON, System, VERSION, docker};
-use e2e::seed::Seed;
+use testkit::eventually::eventually;
+use testkit::kubernetes::{
+    DEPLOYMENTS, Installer, NEXT_VERSION, NODES, SOON, System, VERSION, docker,
+};
+use testkit::seed::Seed;
 
 const NODE_WITHOUT_SERVERS: &str = NODES[2];
 

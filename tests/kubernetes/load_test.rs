@@ -1,13 +1,13 @@
 //! A system that sixteen clients use all the time, and the history of their requests.
 
-use e2e::checker::Operation;
-use e2e::client::Client;
-use e2e::kubernetes::{SOON, System};
-use e2e::load::Load;
-use e2e::metrics::wait_for_empty_queues;
-use e2e::seed::Seed;
-use e2e::writers::{PAUSE, Writers, judge, summary};
 use std::time::Instant;
+use testkit::checker::Operation;
+use testkit::client::Client;
+use testkit::kubernetes::{SOON, System};
+use testkit::load::Load;
+use testkit::metrics::wait_for_empty_queues;
+use testkit::seed::Seed;
+use testkit::writers::{PAUSE, Writers, judge, summary};
 
 /// Creates that must be accepted after each event, so that it happens under load.
 pub(crate) const CREATES_PER_EVENT: u64 = 300;

@@ -2,9 +2,9 @@
 //! installed in the cluster already.
 
 use crate::restore::{PAGE, copy_and_restore, documented_commands, run};
-use e2e::kubernetes::System;
 use serde_json::{Value, json};
 use std::path::Path;
+use testkit::kubernetes::System;
 
 /// In a namespace of its own, because these tests enforce `restricted` in the namespace `default`.
 const INSTALL: &str = "\

@@ -11,14 +11,14 @@ mod mutator;
 mod writes;
 
 use crate::load_test::LoadTest;
-use e2e::kubernetes::System;
-use e2e::seed::Seed;
-use e2e::writers::Writers;
 use kills::{CHANGE_KINDS, ChangeKind};
 use mutator::Mutator;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use testkit::kubernetes::System;
+use testkit::seed::Seed;
+use testkit::writers::Writers;
 
 const CHANGES_PER_ROUND: u32 = 500;
 /// Changes between two comparisons with a new system.

@@ -2,11 +2,11 @@
 //! system changes.
 
 use crate::restore::documented_commands;
-use e2e::eventually::eventually;
-use e2e::kubernetes::{NEXT_VERSION, SOON, System, VERSION, repository, run};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::process::Command;
+use testkit::eventually::eventually;
+use testkit::kubernetes::{NEXT_VERSION, SOON, System, VERSION, repository, run};
 
 const PODS: &str = "--selector=app.kubernetes.io/name=chat-operator";
 const WAIT: [&str; 2] = ["--wait", "--timeout=2m"];

@@ -1,7 +1,7 @@
 //! Passwords occur only in Secrets, not in logs, events or other objects.
 
-use e2e::kubernetes::System;
 use std::collections::BTreeSet;
+use testkit::kubernetes::System;
 
 const KINDS: &str = "chatsystems,chatapplications,pods,deployments,replicasets,jobs,cronjobs,statefulsets,services,\
                      configmaps,ingresses,networkpolicies,events";

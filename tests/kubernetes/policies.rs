@@ -1,8 +1,8 @@
 //! Network policies: which connections to and from the pods of a system and of the operator they allow.
 
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System};
 use serde_json::{Value, json};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Connection {

@@ -1,15 +1,15 @@
 //! Prometheus on the cluster finds every pod by PodMonitors, may connect to it by NetworkPolicies, and gets all data that
 //! rules and dashboards need.
 
-use e2e::client::Client;
-use e2e::dashboards::{change_rules, fire_at_once, list, text};
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System, fetched, repository};
-use e2e::prometheus::Prometheus;
-use e2e::traffic::send_traffic;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use testkit::client::Client;
+use testkit::dashboards::{change_rules, fire_at_once, list, text};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System, fetched, repository};
+use testkit::prometheus::Prometheus;
+use testkit::traffic::send_traffic;
 use tokio::task::JoinSet;
 
 const MANIFEST: &str = "tests/kubernetes/prometheus.yaml";

@@ -2,14 +2,14 @@
 //! Messages in the copy can be read and found again, those that were only in a queue are stored, and numbers that were given out
 //! after the copy are not given out again. A database that comes back empty is mended by the commands in the status.
 
-use e2e::client::Client;
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System, repository};
-use e2e::tour::{self, shell_blocks};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
+use testkit::client::Client;
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System, repository};
+use testkit::tour::{self, shell_blocks};
 
 pub(crate) const PAGE: &str = "docs/cluster.md";
 

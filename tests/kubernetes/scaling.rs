@@ -1,13 +1,13 @@
 //! The operator scales the workers with the number of waiting messages.
 
 use crate::load_test::LoadTest;
-use e2e::eventually::eventually;
-use e2e::kubernetes::{SOON, System};
-use e2e::load::path_of;
-use e2e::metrics::wait_for_empty_queues;
 use futures::StreamExt;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{SOON, System};
+use testkit::load::path_of;
+use testkit::metrics::wait_for_empty_queues;
 
 const WORKERS: &str = "acme-worker-messages";
 

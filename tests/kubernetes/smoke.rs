@@ -2,9 +2,9 @@
 //! belong to `make e2e-long`.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
-use e2e::kubernetes::{NEXT_VERSION, System};
-use e2e::seed::Seed;
-use e2e::tour;
+use testkit::kubernetes::{NEXT_VERSION, System};
+use testkit::seed::Seed;
+use testkit::tour;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the cluster of `make e2e`"]

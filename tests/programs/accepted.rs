@@ -3,12 +3,6 @@
 //! the same with many more of them, also on a cluster.
 
 use crate::naughty::{NaughtyString, search_failure};
-use e2e::addresses::Addresses;
-use e2e::client::Client;
-use e2e::eventually::eventually;
-use e2e::process::built;
-use e2e::program::Program;
-use e2e::seed::Seed;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -17,6 +11,12 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;
+use testkit::addresses::Addresses;
+use testkit::client::Client;
+use testkit::eventually::eventually;
+use testkit::process::built;
+use testkit::program::Program;
+use testkit::seed::Seed;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
@@ -179,7 +179,7 @@ async fn read_when_stored(client: &Client, path: &str) -> Value {
 
 async fn wait_until_found(client: &Client, chat: &str, path: &str) {
     let status = format!("{path}/status");
-    let searchable = |response: &e2e::client::Response| response.body["searchable"] == true;
+    let searchable = |response: &testkit::client::Response| response.body["searchable"] == true;
     eventually(TIMEOUT, || client.get(&status), searchable).await;
     let message = read_when_stored(client, path).await;
     let text = message["content"].as_str().expect("a message has content");
@@ -196,7 +196,7 @@ async fn copy_application(client: &Client, url: &str, from: &str, to: &str) {
     let file = tempfile::NamedTempFile::new().expect("a file can be made");
     let name = file.path().to_str().expect("its name is text");
     for (application, command) in [(from, "export"), (to, "import")] {
-        let mut chatctl = Command::new(built("chatctl", "-p chatctl"));
+        let mut chatctl = Command::new(built("chatctl"));
         chatctl
             .env_clear()
             .env("CHATCTL_URL", url)

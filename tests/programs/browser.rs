@@ -3,17 +3,17 @@
 use axum::Router;
 use axum::response::Html;
 use axum::routing::get;
-use e2e::browser::{Browser, Chromium};
-use e2e::client::Client;
-use e2e::eventually::eventually;
-use e2e::kubernetes::repository;
-use e2e::program::Program;
-use e2e::proxy::Proxy;
 use futures::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
+use testkit::browser::{Browser, Chromium};
+use testkit::client::Client;
+use testkit::eventually::eventually;
+use testkit::kubernetes::repository;
+use testkit::program::Program;
+use testkit::proxy::Proxy;
 use tokio::net::TcpListener;
 
 /// A browser notices a silent connection after 40 seconds at the latest.

@@ -1,9 +1,9 @@
 //! Tests of other files with many rounds or other servers. They take too long for every change: `make test-long` runs them.
 
 use crate::{accepted, cluster, crash_points, faults, flow, kill, openapi, tenants};
-use e2e::cluster::{Cluster, Database, Size};
-use e2e::program::Program;
-use e2e::seed::Seed;
+use testkit::cluster::{Cluster, Database, Size};
+use testkit::program::Program;
+use testkit::seed::Seed;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "takes minutes: make test-long"]

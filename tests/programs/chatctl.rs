@@ -2,8 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step fails the test")]
 
-mod chatctl;
 mod commands;
 mod export;
 mod foreign;
 mod import;
+mod runner;

@@ -2,9 +2,9 @@
 //! use them are in tests/scripts/clients/.
 
 use chat::conformance::skip::{require_programs, require_success};
-use e2e::kubernetes::repository;
-use e2e::program::{ADMIN_KEY, Program};
 use std::process::Command;
+use testkit::kubernetes::repository;
+use testkit::program::{ADMIN_KEY, Program};
 use tokio::task::spawn_blocking;
 
 const NODE: [&str; 2] = ["node:nodejs", "npm:npm"];

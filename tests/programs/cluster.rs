@@ -3,16 +3,16 @@
 
 use crate::kill::{check_that_deleted_chats_are_not_found, check_that_stored_messages_are_found};
 use crate::under_load::{CLIENTS, PAUSE, Writers, judge, summary};
-use e2e::checker::{FinalState, Operation};
-use e2e::client::Client;
-use e2e::cluster::{Cluster, Database, Role, Size as Processes};
-use e2e::eventually::eventually;
-use e2e::load::{HUNG_UP, Load};
-use e2e::metrics::wait_until_idle;
-use e2e::seed::Seed;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use std::time::{Duration, Instant};
+use testkit::checker::{FinalState, Operation};
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Database, Role, Size as Processes};
+use testkit::eventually::eventually;
+use testkit::load::{HUNG_UP, Load};
+use testkit::metrics::wait_until_idle;
+use testkit::seed::Seed;
 
 const TWO_OF_EACH: Processes = Processes {
     apis: 2,
@@ -217,7 +217,7 @@ impl ClusterUnderLoad {
         self.update_addresses(&self.cluster.addresses_without(member));
     }
 
-    fn update_addresses(&self, addresses: &e2e::addresses::Addresses) {
+    fn update_addresses(&self, addresses: &testkit::addresses::Addresses) {
         let up = !addresses.apis.is_empty();
         self.writers
             .set_client(up.then(|| self.client.at(addresses)));

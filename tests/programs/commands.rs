@@ -1,12 +1,12 @@
 //! Runs the commands of `chat-worker` on a running cluster.
 
-use e2e::client::Client;
-use e2e::cluster::{Cluster, Database, Size};
-use e2e::eventually::eventually;
-use e2e::proxy::{Hold, Proxy, host_and_port};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::time::Duration;
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Database, Size};
+use testkit::eventually::eventually;
+use testkit::proxy::{Hold, Proxy, host_and_port};
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,

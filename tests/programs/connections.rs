@@ -1,10 +1,10 @@
 //! Writes raw bytes to connections. The server answers or disconnects clients whose requests are too large, too slow or
 //! malformed, so no client can keep a connection forever.
 
-use e2e::client::Client;
-use e2e::program::Program;
 use serde_json::json;
 use std::time::Duration;
+use testkit::client::Client;
+use testkit::program::Program;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, interval, timeout};

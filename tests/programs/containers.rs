@@ -1,13 +1,13 @@
 //! What can be checked of `compose.yaml` and of the image of `chat-standalone` without Docker: the programs run with the
 //! settings in these files.
 
-use e2e::cluster::http;
-use e2e::kubernetes::repository;
-use e2e::process::{Process, built};
-use e2e::program::Program;
 use serde_json::{Map, Value, json};
 use std::fs::read_to_string;
 use std::process::Command;
+use testkit::cluster::http;
+use testkit::kubernetes::repository;
+use testkit::process::{Process, built};
+use testkit::program::Program;
 
 #[test]
 fn compose_publishes_only_the_api_and_only_on_loopback() {
@@ -114,7 +114,7 @@ fn settings_of(service: &Value) -> impl Iterator<Item = (&String, &str)> {
 fn program_of(service: &Value) -> Command {
     let target = service["build"]["target"].as_str();
     let program = format!("chat-{}", target.expect("the service has a target"));
-    let mut command = Command::new(built(&program, "--workspace --all-features"));
+    let mut command = Command::new(built(&program));
     command.env_clear().envs(settings_of(service));
     command
 }

@@ -1,11 +1,11 @@
-//! Tests `e2e::contract` itself: correct responses pass, and each kind of wrong response is detected.
+//! Tests `testkit::contract` itself: correct responses pass, and each kind of wrong response is detected.
 
-use e2e::client::{Client, Response};
-use e2e::contract::Contract;
-use e2e::program::Program;
 use reqwest::Method;
 use reqwest::header::{HeaderName, HeaderValue};
 use serde_json::{Value, json};
+use testkit::client::{Client, Response};
+use testkit::contract::Contract;
+use testkit::program::Program;
 
 #[tokio::test]
 async fn every_kind_of_wrong_response_is_detected() {

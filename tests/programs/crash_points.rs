@@ -7,13 +7,13 @@
 
 use crate::cluster::{ClusterUnderLoad, check_cluster};
 use crate::under_load::{CLIENTS, PAUSE, summary};
-use e2e::cluster::{Cluster, Database, Role, Size};
-use e2e::gate::{Gate, Gates};
-use e2e::load::Load;
-use e2e::proxy::{ACK, Hold, PUBLISH, Proxy, host_and_port};
-use e2e::seed::Seed;
 use rand::seq::SliceRandom;
 use std::time::Duration;
+use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::gate::{Gate, Gates};
+use testkit::load::Load;
+use testkit::proxy::{ACK, Hold, PUBLISH, Proxy, host_and_port};
+use testkit::seed::Seed;
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,

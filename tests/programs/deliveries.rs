@@ -3,14 +3,6 @@
 
 use crate::cluster::{ClusterUnderLoad, check_cluster};
 use crate::under_load::{CLIENTS, PAUSE};
-use e2e::checker::{Invocation, Operation, OperationResult};
-use e2e::client::{Client, Response};
-use e2e::cluster::{Cluster, Database, Role, Size};
-use e2e::eventually::eventually;
-use e2e::gate::{Gate, Gates, POISON};
-use e2e::load::Load;
-use e2e::queues::{LAG, Message, Queues};
-use e2e::seed::Seed;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use rand::RngExt;
@@ -20,6 +12,14 @@ use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+use testkit::checker::{Invocation, Operation, OperationResult};
+use testkit::client::{Client, Response};
+use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::eventually::eventually;
+use testkit::gate::{Gate, Gates, POISON};
+use testkit::load::Load;
+use testkit::queues::{LAG, Message, Queues};
+use testkit::seed::Seed;
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,

@@ -1,15 +1,15 @@
 //! Streams of events over real connections: readers that read nothing, the limit of connections, and a stop. That no event
 //! is missing or repeated is checked by every test with `Writers`.
 
-use e2e::client::Client;
-use e2e::cluster::{Cluster, Database, Size};
-use e2e::eventually::eventually;
-use e2e::metrics::Metrics;
-use e2e::program::Program;
 use futures::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::json;
 use std::time::Duration;
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Database, Size};
+use testkit::eventually::eventually;
+use testkit::metrics::Metrics;
+use testkit::program::Program;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};

@@ -6,16 +6,16 @@ use crate::deliveries::wait_until_empty;
 use crate::under_load::{CLIENTS, PAUSE, Writers, summary};
 use chat::conformance::private_server::PrivateServer;
 use chat::conformance::servers::MYSQL;
-use e2e::client::Client;
-use e2e::cluster::{Cluster, PrivateServers, Size as Processes};
-use e2e::load::Load;
-use e2e::queues::Queues;
-use e2e::seed::Seed;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use sqlx::{Connection, Executor, MySqlConnection};
 use std::time::{Duration, Instant};
+use testkit::client::Client;
+use testkit::cluster::{Cluster, PrivateServers, Size as Processes};
+use testkit::load::Load;
+use testkit::queues::Queues;
+use testkit::seed::Seed;
 
 const TWO_OF_EACH: Processes = Processes {
     apis: 2,

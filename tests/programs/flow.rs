@@ -11,16 +11,16 @@ mod lists;
 mod messages;
 mod search;
 
-use e2e::addresses::Addresses;
-use e2e::client::{Client, Response};
-use e2e::cluster::{Cluster, Database, Size};
-use e2e::eventually::eventually;
-use e2e::metrics::wait_until_idle;
-use e2e::program::Program;
-use e2e::url::encoded;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
+use testkit::addresses::Addresses;
+use testkit::client::{Client, Response};
+use testkit::cluster::{Cluster, Database, Size};
+use testkit::eventually::eventually;
+use testkit::metrics::wait_until_idle;
+use testkit::program::Program;
+use testkit::url::encoded;
 
 /// Time for workers and the index to catch up.
 const TIMEOUT: Duration = Duration::from_secs(60);

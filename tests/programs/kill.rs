@@ -1,16 +1,16 @@
 //! Kills `chat-standalone` repeatedly with `kill -9` under load. At the end, the checker verifies the recorded history.
 
 use crate::under_load::{CLIENTS, Size, StandaloneUnderLoad, judge, summary};
-use e2e::checker::{FinalState, Invocation, Operation, Scope};
-use e2e::client::Client;
-use e2e::load::parent_of;
-use e2e::metrics::wait_until_idle;
-use e2e::seed::Seed;
 use futures::{StreamExt, stream};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::Value;
 use std::time::{Duration, Instant};
+use testkit::checker::{FinalState, Invocation, Operation, Scope};
+use testkit::client::Client;
+use testkit::load::parent_of;
+use testkit::metrics::wait_until_idle;
+use testkit::seed::Seed;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// How many searches run at the same time.
@@ -67,7 +67,7 @@ pub(crate) async fn kill_under_load(creates: u64, min_kills: u64) -> usize {
 
     // No client writes any more, so a restart can explain every missing number.
     program.kill();
-    let program = e2e::program::Program::start(&dir.path().join("data")).await;
+    let program = testkit::program::Program::start(&dir.path().join("data")).await;
     let client = client.at(&program.addresses);
     wait_until_idle(&client, TIMEOUT).await;
     let final_state = judge(&client, &history, seed).await;

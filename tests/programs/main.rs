@@ -3,6 +3,7 @@
 mod accepted;
 mod browser;
 mod campaigns;
+mod chatctl;
 mod clients;
 mod cluster;
 mod commands;
@@ -25,6 +26,7 @@ mod restart;
 mod restore;
 mod skips;
 mod soak;
+mod standalone;
 mod tenants;
 mod traces;
 mod under_load;

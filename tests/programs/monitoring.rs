@@ -1,11 +1,11 @@
 //! Checks that alert rules, dashboards, runbooks and programs are consistent. `make charts` checks them
 //! with promtool, and `make monitoring` with a running Prometheus.
 
-use e2e::dashboards::{dashboards, files, list, metrics_in, queries, read, rules, text};
-use e2e::kubernetes::repository;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use testkit::dashboards::{dashboards, files, list, metrics_in, queries, read, rules, text};
+use testkit::kubernetes::repository;
 
 const METRIC_DEFINITIONS: [&str; 3] = [
     "chat/src/metrics/registry.rs",

@@ -1,16 +1,16 @@
 //! Naughty strings: texts that are known to break programs, listed in `naughty.json`. Each is written into every text
 //! field, read back unchanged, and found by its words.
 
-use e2e::client::{Client, Response};
-use e2e::eventually::eventually;
-use e2e::metrics::wait_until_idle;
-use e2e::program::Program;
-use e2e::url::encoded;
 use futures::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use testkit::client::{Client, Response};
+use testkit::eventually::eventually;
+use testkit::metrics::wait_until_idle;
+use testkit::program::Program;
+use testkit::url::encoded;
 
 const LIST: &str = include_str!("naughty.json");
 /// Number of concurrent requests.

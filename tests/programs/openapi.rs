@@ -3,10 +3,10 @@
 //! that the document allows must be accepted. `openapi.py` lists the rules that the document cannot express.
 
 use chat::conformance::skip::{require_programs, require_success};
-use e2e::program::{ADMIN_KEY, Program};
-use e2e::seed::Seed;
 use std::path::Path;
 use std::process::{Command, Output};
+use testkit::program::{ADMIN_KEY, Program};
+use testkit::seed::Seed;
 use tokio::task::spawn_blocking;
 
 #[tokio::test]
@@ -32,7 +32,7 @@ pub(crate) async fn run_schemathesis(seed: Seed, limit: &str) -> String {
         .arg(format!("{}/openapi.json", program.addresses.apis[0]))
         .env(
             "SCHEMATHESIS_HOOKS",
-            repository().join("tests/it/openapi.py"),
+            repository().join("tests/programs/openapi.py"),
         )
         .current_dir(&dir);
     let ran = run(command).await;

@@ -2,17 +2,17 @@
 
 mod operator;
 
-use e2e::client::Client;
-use e2e::cluster::{Cluster, Database, Size};
-use e2e::dashboards::{change_rules, fire_at_once, rule_groups};
-use e2e::process::Process;
-use e2e::program::Program;
-use e2e::prometheus::Prometheus;
-use e2e::traffic::send_traffic;
 use operator::Operator;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Database, Size};
+use testkit::dashboards::{change_rules, fire_at_once, rule_groups};
+use testkit::process::Process;
+use testkit::program::Program;
+use testkit::prometheus::Prometheus;
+use testkit::traffic::send_traffic;
 use tokio::task::JoinSet;
 
 /// The components of a cluster, in the order of its addresses.

@@ -1,9 +1,9 @@
 //! The README's tour on a single process and on a cluster. On Kubernetes: tests/kubernetes/smoke.rs.
 
-use e2e::cluster::{Cluster, Database, Role, Size};
-use e2e::program::Program;
-use e2e::tour;
 use std::time::Duration;
+use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::program::Program;
+use testkit::tour;
 use tokio::time::sleep;
 
 #[tokio::test]

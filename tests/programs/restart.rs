@@ -2,18 +2,18 @@
 //! is skipped or reused, and only one process can use the data directory at a time.
 
 use crate::under_load::{Size, StandaloneUnderLoad, judge};
-use e2e::checker::{Invocation, Operation, OperationResult, Scope};
-use e2e::client::Client;
-use e2e::eventually::eventually;
-use e2e::load::path_of;
-use e2e::metrics::wait_until_idle;
-use e2e::program::{Program, command};
-use e2e::seed::Seed;
 use futures::{StreamExt, stream};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::process::Output;
 use std::time::Duration;
+use testkit::checker::{Invocation, Operation, OperationResult, Scope};
+use testkit::client::Client;
+use testkit::eventually::eventually;
+use testkit::load::path_of;
+use testkit::metrics::wait_until_idle;
+use testkit::program::{Program, command};
+use testkit::seed::Seed;
 use tokio::task::spawn_blocking;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -102,7 +102,7 @@ async fn a_deleted_index_is_rebuilt_while_requests_are_served() {
         .await;
     assert_eq!(created.expect(201).number(), MESSAGES + 1);
     let search = format!("{messages}/search?query=needle");
-    let all = |response: &e2e::client::Response| response.body["total"] == MESSAGES + 1;
+    let all = |response: &testkit::client::Response| response.body["total"] == MESSAGES + 1;
     eventually(TIMEOUT, || client.get(&search), all)
         .await
         .expect(200);

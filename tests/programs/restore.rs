@@ -1,11 +1,11 @@
 //! Follows *Restoring the database* in docs/cluster.md step by step: the database is replaced by an earlier copy.
 
-use e2e::client::Client;
-use e2e::cluster::{Cluster, Database, Role, Size};
-use e2e::eventually::eventually;
 use reqwest::Method;
 use serde_json::json;
 use std::time::Duration;
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::eventually::eventually;
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,

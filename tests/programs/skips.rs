@@ -2,9 +2,9 @@
 //!
 //! These tests run the scripts of `make test` around some other tests of this program.
 
-use e2e::kubernetes::repository;
 use std::fs::read_to_string;
 use std::process::{Command, Output};
+use testkit::kubernetes::repository;
 
 /// One test for each thing that can be missing, and its line in the summary.
 const TESTS: [(&str, &str); 7] = [

@@ -2,10 +2,10 @@
 
 use crate::cluster::{ClusterUnderLoad, check_cluster};
 use crate::under_load::{CLIENTS, summary};
-use e2e::cluster::Database;
-use e2e::load::Load;
-use e2e::seed::Seed;
 use std::time::{Duration, Instant};
+use testkit::cluster::Database;
+use testkit::load::Load;
+use testkit::seed::Seed;
 
 /// Each round writes to new applications, because a search shows at most 1,000 messages of a chat with the
 /// same word.

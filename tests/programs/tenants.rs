@@ -2,13 +2,13 @@
 //! other tenants. No response contains data of another tenant, and requests for objects of others get the same response
 //! as requests for objects that do not exist.
 
-use e2e::client::{Client, Response};
-use e2e::metrics::wait_until_idle;
-use e2e::program::Program;
 use futures::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
+use testkit::client::{Client, Response};
+use testkit::metrics::wait_until_idle;
+use testkit::program::Program;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 8;

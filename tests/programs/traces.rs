@@ -1,13 +1,13 @@
 //! A trace contains a request and the batches that process its commands. No program waits for the trace collector.
 
-use e2e::client::{Client, Response};
-use e2e::cluster::{Cluster, Database, Role, Size};
-use e2e::collector::{Collector, Span};
-use e2e::eventually::eventually;
 use rand::RngExt;
 use reqwest::Method;
 use serde_json::json;
 use std::time::{Duration, Instant};
+use testkit::client::{Client, Response};
+use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::collector::{Collector, Span};
+use testkit::eventually::eventually;
 use tokio::net::TcpListener;
 
 const ONE_OF_EACH: Size = Size {
@@ -130,7 +130,7 @@ async fn a_request_and_the_batches_that_it_causes_are_one_trace() {
     assert!(spans.iter().all(|span| span.trace == caller_span.trace));
 
     let id = response.id().to_owned();
-    for text in [SECRET, KEY, &token, &id, e2e::program::ADMIN_KEY] {
+    for text in [SECRET, KEY, &token, &id, testkit::program::ADMIN_KEY] {
         assert!(!collector.has_received(text), "{text}");
     }
     assert!(collector.has_received("POST /applications/{token}"));

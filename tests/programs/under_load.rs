@@ -1,13 +1,13 @@
 //! `chat-standalone` is killed or stopped, and started again, while sixteen clients use it.
 
-use e2e::checker::Operation;
-use e2e::client::Client;
-use e2e::program::{Program, command};
-use e2e::seed::Seed;
-pub(crate) use e2e::writers::{CLIENTS, PAUSE, Size, Writers, judge, summary};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
+use testkit::checker::Operation;
+use testkit::client::Client;
+use testkit::program::{Program, command};
+use testkit::seed::Seed;
+pub(crate) use testkit::writers::{CLIENTS, PAUSE, Size, Writers, judge, summary};
 
 /// A kill leaves up to one block of numbers unused in each chat. The blocks are small, because each unused number is read
 /// at the end.

@@ -1,17 +1,17 @@
 //! Webhooks to receivers that fail, to the internal network, and to the receiver in docs/live.md.
 
 use chat::conformance::skip::require_programs;
-use e2e::client::{Client, Response};
-use e2e::contract::webhook_faults;
-use e2e::eventually::eventually;
-use e2e::kubernetes::repository;
-use e2e::process::Process;
-use e2e::program::Program;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testkit::client::{Client, Response};
+use testkit::contract::webhook_faults;
+use testkit::eventually::eventually;
+use testkit::kubernetes::repository;
+use testkit::process::Process;
+use testkit::program::Program;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 

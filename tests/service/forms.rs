@@ -1,4 +1,4 @@
-//! Forms as bodies. tests/it/flow/earlier_systems.rs sends them with curl.
+//! Forms as bodies. tests/programs/flow/earlier_systems.rs sends them with curl.
 
 use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys, without_keys};
 use api::ApiSettings;

@@ -145,7 +145,7 @@ async fn without_keys_requests_of_other_websites_are_refused() {
     }
 }
 
-/// That the page works is tested in `tests/it/browser.rs`.
+/// That the page works is tested in `tests/programs/browser.rs`.
 #[tokio::test]
 async fn the_page_is_served_if_enabled_and_needs_only_its_own_files() {
     let system = System::with(ApiSettings {

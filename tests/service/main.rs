@@ -1,5 +1,6 @@
-//! Tests of the HTTP API, route by route, on the embedded backends in one process. `system::Call` checks every
-//! response against the OpenAPI document.
+//! Tests of API and worker in the process of the test, on the embedded backends. Here a test can
+//! replace a port by one that fails, move the clock, and read the database. The modules test the
+//! API route by route, and `worker` tests what happens after a command is accepted.
 
 #![expect(
     clippy::unwrap_used,
@@ -29,3 +30,4 @@ mod system;
 mod tenants;
 mod users;
 mod webhooks;
+mod worker;

@@ -1,7 +1,5 @@
 //! Tests of a worker on the embedded backends, from a request to the store and the index and back.
 
-#![expect(clippy::unwrap_used, reason = "a failed step fails the test")]
-
 mod faults;
 mod flow;
 mod restarts;

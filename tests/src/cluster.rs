@@ -357,7 +357,7 @@ impl Cluster {
         arguments: &[&str],
         changed_settings: &[(&str, &str)],
     ) -> (Option<i32>, String, String) {
-        let mut command = Command::new(built("chat-worker", member::BUILD_ARGUMENTS));
+        let mut command = Command::new(built("chat-worker"));
         command
             .env_clear()
             .envs(self.settings.iter().cloned())

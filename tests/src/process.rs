@@ -1,7 +1,7 @@
 //! Runs a program of this project as a child process: finds, starts, stops, pauses or kills it.
 //!
 //! The programs must be in the directory of the test or program that starts them (`target/<profile>`), or above it.
-//! `make test` builds them first.
+//! `make programs` builds them.
 
 use crate::eventually::eventually;
 use serde_json::Value;
@@ -129,15 +129,15 @@ impl Drop for Process {
     }
 }
 
-/// The path of a program that was built before. If it is missing, the panic message contains the build command.
-pub fn built(program: &str, build_arguments: &str) -> PathBuf {
+/// The path of a program that was built before.
+pub fn built(program: &str) -> PathBuf {
     let current = std::env::current_exe().expect("the path of the current program is known");
     // target/<profile>/deps/<test>, target/<profile>/<program>
     let mut directories = current.ancestors().skip(1).take(2);
     let found = directories.find_map(|dir| Some(dir.join(program)).filter(|path| path.exists()));
     found.unwrap_or_else(|| {
         panic!(
-            "{program} does not exist beside {}: run `make test`, or first `cargo build {build_arguments}`",
+            "{program} does not exist beside {}: run `make programs`",
             current.display()
         )
     })

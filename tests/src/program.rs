@@ -75,7 +75,7 @@ impl Program {
 
 /// A command that runs the program with these settings and an otherwise empty environment.
 pub fn command(data_dir: &Path, settings: &[(&str, &str)]) -> Command {
-    let mut command = Command::new(built("chat-standalone", "-p standalone"));
+    let mut command = Command::new(built("chat-standalone"));
     command
         .env_clear()
         .env("CHAT_LISTEN", "127.0.0.1:0")

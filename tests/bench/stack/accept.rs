@@ -14,7 +14,7 @@ use crate::machine;
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Result, ensure};
-use e2e::cluster::Role;
+use testkit::cluster::Role;
 
 pub(crate) const CONNECTIONS: [usize; 2] = [64, 256];
 const CHATS: u64 = 16;

@@ -13,11 +13,11 @@ use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Context, Result, bail, ensure};
 use chat::command::{self, Command};
-use e2e::cluster::Role;
 use futures::{FutureExt, StreamExt};
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::FieldTable;
 use std::time::{Duration, Instant};
+use testkit::cluster::Role;
 
 const CHATS: u64 = 16;
 /// The batch size and the prefetch of the plain loop.

@@ -21,8 +21,8 @@ use anyhow::{Result, ensure};
 use chat::clock;
 use chat::command::{Command, IndexRows};
 use chat::model::MessageKey;
-use e2e::cluster::Role;
 use std::time::{Duration, Instant};
+use testkit::cluster::Role;
 
 const CHATS: u64 = 1 + GROWING_CHATS;
 /// Rows per transaction while filling, keys per index command, and messages between two lines of progress.

@@ -8,8 +8,8 @@ use crate::connection::{Connection, get};
 use crate::machine;
 use crate::results::Results;
 use anyhow::Result;
-use e2e::cluster::Role;
 use futures::{StreamExt, TryStreamExt, stream};
+use testkit::cluster::Role;
 
 const CONNECTIONS: usize = 10_000;
 const MAX_CONNECTIONS: &str = "20000";

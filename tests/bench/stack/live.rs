@@ -7,7 +7,7 @@ use crate::application::{ADMIN_KEY, Application};
 use crate::results::Results;
 use crate::{Workload, live, machine};
 use anyhow::Result;
-use e2e::cluster::Role;
+use testkit::cluster::Role;
 
 /// Returns the versions of the servers.
 pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Result<String> {

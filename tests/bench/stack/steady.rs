@@ -11,9 +11,9 @@ use crate::load::{Load, LoadModel, Until, run};
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::Result;
-use e2e::cluster::Role;
 use serde_json::Value;
 use std::time::{Duration, Instant};
+use testkit::cluster::Role;
 
 pub(crate) const RATE: f64 = 2_000.0;
 /// Duration of one round.

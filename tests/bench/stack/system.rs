@@ -6,8 +6,8 @@ use crate::connection::{Connection, get};
 use crate::machine;
 use crate::server::Metrics;
 use anyhow::{Context, Result};
-use e2e::cluster::{Cluster, Database, Role, Size};
 use std::net::SocketAddr;
+use testkit::cluster::{Cluster, Database, Role, Size};
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,

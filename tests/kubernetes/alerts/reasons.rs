@@ -2,10 +2,10 @@
 
 use super::AlertTest;
 use crate::prometheus::install_operator;
-use e2e::eventually::eventually;
-use e2e::kubernetes::{NODES, SOON, VERSION, docker};
-use e2e::queues::{DEAD, Message};
 use serde_json::{Value, json};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{NODES, SOON, VERSION, docker};
+use testkit::queues::{DEAD, Message};
 
 const WORKER: &str = "--selector=app.kubernetes.io/component=worker-chats";
 const OF_SYSTEM: &str = "--selector=app.kubernetes.io/instance=acme";
@@ -128,7 +128,7 @@ impl AlertTest {
         let server = json!({ "app.kubernetes.io/name": "chat-trial", "app.kubernetes.io/component": "elasticsearch" });
         let address = self.system.node_port("e2e-search", &server, "http").await;
         let password = self.system.secret_value("chat-elasticsearch", "password");
-        let http = e2e::cluster::http().expect("a client for plain HTTP can be created");
+        let http = testkit::cluster::http().expect("a client for plain HTTP can be created");
         let settings = http.put(format!("http://{address}/chat-messages/_settings"));
         let settings = settings
             .basic_auth("elastic", Some(password))

@@ -2,7 +2,7 @@
 //! system all the time.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
-use e2e::kubernetes::{NEXT_VERSION, VERSION};
+use testkit::kubernetes::{NEXT_VERSION, VERSION};
 
 const ACCOUNT: &str = "chat";
 

@@ -1,8 +1,8 @@
 //! Changes of the specification, as users make them. All of them work on two small nodes without a registry.
 //! `null` restores the default.
 
-use e2e::kubernetes::{NEXT_VERSION, VERSION};
 use serde_json::{Value, json};
+use testkit::kubernetes::{NEXT_VERSION, VERSION};
 
 /// Changes that replace no pods.
 pub(super) fn without_restart() -> Vec<Value> {

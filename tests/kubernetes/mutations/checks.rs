@@ -1,10 +1,10 @@
 //! Compares the changed system with a new one.
 
 use super::mutator::{Mutator, identity};
-use e2e::eventually::eventually;
-use e2e::kubernetes::{Children, SOON};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use testkit::eventually::eventually;
+use testkit::kubernetes::{Children, SOON};
 use tokio::time::timeout;
 
 const APP: &str = "app.kubernetes.io";

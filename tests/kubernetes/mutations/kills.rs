@@ -1,10 +1,10 @@
 //! Kills the operator during a change, right after one of its writes was seen.
 
-use e2e::kubernetes::{NEXT_VERSION, System, VERSION};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
+use testkit::kubernetes::{NEXT_VERSION, System, VERSION};
 
 /// The kinds of changes during which the operator is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,13 +4,13 @@ use super::kills::{ChangeKind, PreparedKill, replace_pod};
 use super::writes::{ObservedWrites, SYSTEMS, WriteWatcher};
 use super::{Progress, changes};
 use crate::load_test::LoadTest;
-use e2e::kubernetes::{ApiServer, SOON};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use testkit::kubernetes::{ApiServer, SOON};
 use tokio::time::timeout;
 
 const ACME: (&str, &str) = (SYSTEMS.0, "chatsystems/acme");

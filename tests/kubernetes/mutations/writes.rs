@@ -1,11 +1,11 @@
 //! Watches a `ChatSystem` and its child objects in the API server, to see every write of the operator as soon as
 //! it is done.
 
-use e2e::kubernetes::{ApiServer, DEPLOYMENTS};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use testkit::kubernetes::{ApiServer, DEPLOYMENTS};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

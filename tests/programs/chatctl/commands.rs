@@ -1,12 +1,12 @@
 //! Tests of the individual commands.
 
-use crate::chatctl::{Chatctl, Server, wait};
-use e2e::eventually::eventually;
-use e2e::program::Program;
+use crate::chatctl::runner::{Chatctl, Server, wait};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::process::Child;
 use std::time::Duration;
+use testkit::eventually::eventually;
+use testkit::program::Program;
 
 #[tokio::test]
 async fn messages_chats_and_applications_are_managed_from_the_command_line() {
@@ -243,7 +243,7 @@ async fn keys_are_created_used_and_revoked() {
     );
 
     let file = files.path().join("key");
-    std::fs::write(&file, format!("{}\n", e2e::program::ADMIN_KEY)).unwrap();
+    std::fs::write(&file, format!("{}\n", testkit::program::ADMIN_KEY)).unwrap();
     let created = without_key.json(&["app", "create", "x", "--key-file", file.to_str().unwrap()]);
     let text = |field: &str| Some(created[field].as_str().unwrap().to_owned());
     let chatctl = Chatctl {

@@ -1,6 +1,6 @@
 //! Tests that importing an export reproduces the chats.
 
-use crate::chatctl::{Chatctl, Server};
+use crate::chatctl::runner::{Chatctl, Server};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 

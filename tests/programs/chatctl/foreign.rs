@@ -1,7 +1,7 @@
 //! Tests that conversations from Slack and Mattermost are imported completely. The samples are small exports in the
 //! format of each system.
 
-use crate::chatctl::{Chatctl, Server};
+use crate::chatctl::runner::{Chatctl, Server};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::Write;

@@ -1,11 +1,11 @@
 //! Tests that an import adds every line exactly once, even if it or the server is interrupted.
 
-use crate::chatctl::{Chatctl, Server, wait};
-use e2e::client::Client;
-use e2e::eventually::eventually;
+use crate::chatctl::runner::{Chatctl, Server, wait};
 use serde_json::{Value, json};
 use std::process::Child;
 use std::time::Duration;
+use testkit::client::Client;
+use testkit::eventually::eventually;
 
 const CHATS: usize = 40;
 const LINES: usize = 1200;

@@ -1,12 +1,13 @@
 //! Runs `chatctl` with arguments and input, and captures its output.
 
-use e2e::addresses::Addresses;
-use e2e::program::Program;
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use tempfile::TempDir;
+use testkit::addresses::Addresses;
+use testkit::process::built;
+use testkit::program::Program;
 
 /// A server on fresh data, and a directory for files.
 pub(crate) struct Server {
@@ -72,7 +73,7 @@ impl Chatctl {
     }
 
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_chatctl"));
+        let mut command = Command::new(built("chatctl"));
         command
             .env_clear()
             .env("CHATCTL_URL", &self.url)

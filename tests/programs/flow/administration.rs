@@ -1,7 +1,7 @@
 //! Health endpoints, and the lists across all applications.
 
 use super::{create_chat, create_message};
-use e2e::client::Client;
+use testkit::client::Client;
 
 pub(super) async fn health_endpoints_report_ready(client: &Client) {
     let of_each = async |path: &str| client.get_admin_ports(path).await;

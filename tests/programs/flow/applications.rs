@@ -1,8 +1,8 @@
 //! Applications, under all names that the API accepts for them.
 
 use super::count;
-use e2e::client::Client;
 use serde_json::json;
+use testkit::client::Client;
 
 pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) {
     let created = client.post("/api/v1/applications", json!({ "name": "flat" }));

@@ -4,8 +4,8 @@ use super::{
     count, create_chat, create_message, found_numbers, read_when_stored, wait_until_deleted,
     wait_until_searchable,
 };
-use e2e::client::Client;
 use serde_json::json;
+use testkit::client::Client;
 
 pub(super) async fn deleting_a_chat_deletes_its_messages(client: &Client) {
     let chat = create_chat(client).await;

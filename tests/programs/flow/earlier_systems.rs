@@ -2,10 +2,10 @@
 
 use super::TIMEOUT;
 use chat::conformance::skip::require_programs;
-use e2e::addresses::Addresses;
-use e2e::eventually::eventually;
 use serde_json::Value;
 use std::process::Command;
+use testkit::addresses::Addresses;
+use testkit::eventually::eventually;
 use tokio::task::spawn_blocking;
 
 /// The arguments of curl, the status of the response, and a part of its JSON. `$TOKEN` is that of the last application.

@@ -4,10 +4,10 @@ use super::{
     count, create_application, create_chat, create_message, read_revision, read_when_stored,
     send_with_key,
 };
-use e2e::client::Client;
 use futures::future::join_all;
 use reqwest::Method;
 use serde_json::json;
+use testkit::client::Client;
 
 pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     let chat = create_chat(client).await;

@@ -1,8 +1,8 @@
 //! Authentication with keys: what each key gives access to, and when it is revoked.
 
-use e2e::client::Client;
 use reqwest::Method;
 use serde_json::json;
+use testkit::client::Client;
 
 pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
     let create = async |name: &str| {

@@ -3,8 +3,8 @@
 use super::{
     create_application, create_chat, create_message, numbers, read_when_stored, wait_until_deleted,
 };
-use e2e::client::Client;
 use serde_json::json;
+use testkit::client::Client;
 
 pub(super) async fn messages_are_listed_in_pages(client: &Client) {
     let chat = create_chat(client).await;

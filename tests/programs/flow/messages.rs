@@ -4,10 +4,10 @@ use super::{
     count, create_application, create_chat, create_message, read_revision, read_when_stored,
     wait_until_deleted,
 };
-use e2e::client::{Client, Response};
 use futures::future::join_all;
 use reqwest::Method;
 use serde_json::json;
+use testkit::client::{Client, Response};
 
 pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
     let application = create_application(client).await;

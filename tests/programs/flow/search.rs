@@ -4,9 +4,9 @@ use super::{
     create_chat, create_message, found_numbers, read_revision, search_messages, wait_until_deleted,
     wait_until_searchable,
 };
-use e2e::client::Client;
-use e2e::eventually::eventually;
 use serde_json::json;
+use testkit::client::Client;
+use testkit::eventually::eventually;
 
 pub(super) async fn search_finds_words(client: &Client) {
     let chat = create_chat(client).await;

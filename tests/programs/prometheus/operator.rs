@@ -1,13 +1,13 @@
 //! Starts `chat-operator` with one `ChatSystem`, on a control plane without nodes.
 
-use e2e::cluster::Cluster;
-use e2e::dashboards::{list, text};
-use e2e::kubernetes::{repository, run};
-use e2e::process::{Process, built};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use testkit::cluster::Cluster;
+use testkit::dashboards::{list, text};
+use testkit::kubernetes::{repository, run};
+use testkit::process::{Process, built};
 use tokio::task::JoinSet;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -55,7 +55,7 @@ impl Operator {
         }
         apply("examples/trial.yaml");
 
-        let mut command = Command::new(built("chat-operator", "-p operator"));
+        let mut command = Command::new(built("chat-operator"));
         command
             .args(["run", "--namespace=chat-operator", "--listen=127.0.0.1:0"])
             .env("KUBECONFIG", &kubeconfig);

@@ -1,7 +1,7 @@
 //! The admin key that the program keeps in its data directory if it needs one and its settings have none.
 
-use crate::http::get;
-use crate::process::{ChatProcess, KEY, command, output};
+use crate::standalone::http::get;
+use crate::standalone::process::{ChatProcess, KEY, command, output};
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use tempfile::tempdir;

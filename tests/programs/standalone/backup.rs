@@ -1,6 +1,6 @@
 //! `chat-standalone backup FILE`, and a start from such a file.
 
-use crate::process::{ChatProcess, command, output};
+use crate::standalone::process::{ChatProcess, command, output};
 use std::os::unix::fs::PermissionsExt;
 use tempfile::tempdir;
 

@@ -1,7 +1,7 @@
 //! Start, stop and restart of a process.
 
-use crate::http;
-use crate::process::{self, ChatProcess, KEY};
+use crate::standalone::http;
+use crate::standalone::process::{self, ChatProcess, KEY};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;

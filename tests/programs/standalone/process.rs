@@ -1,17 +1,18 @@
 //! Starts `chat-standalone` for a test, and sends requests and signals to it.
 
-use crate::http::{Response, get, post};
+use crate::standalone::http::{Response, get, post};
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::{Duration, Instant};
+use testkit::process::built;
 
 pub(crate) const KEY: &str = "the-key-of-the-administrator";
 
 /// A command that runs `chat-standalone` with no settings but these, and with free ports.
 pub(crate) fn command(data_dir: &Path, settings: &[(&str, &str)]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_chat-standalone"));
+    let mut command = Command::new(built("chat-standalone"));
     command
         .env_clear()
         .env("CHAT_LISTEN", "127.0.0.1:0")

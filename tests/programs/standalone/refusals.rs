@@ -1,6 +1,6 @@
 //! Errors that prevent a start, and their messages.
 
-use crate::process::{KEY, command, output};
+use crate::standalone::process::{KEY, command, output};
 use std::net::TcpListener;
 use tempfile::tempdir;
 

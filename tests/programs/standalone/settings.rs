@@ -1,6 +1,6 @@
 //! `chat-standalone config`: which settings are in effect.
 
-use crate::process::{KEY, command, output};
+use crate::standalone::process::{KEY, command, output};
 use std::path::Path;
 use tempfile::tempdir;
 

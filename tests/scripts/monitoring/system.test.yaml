@@ -1,5 +1,5 @@
 # Every alert in dashboards/system/rules.yaml has a test that it fires, and one that it stays quiet in harmless cases.
-# tests/it/monitoring.rs requires both, and finds them by their names: `ALERT fires ...` and `ALERT stays quiet ...`.
+# tests/programs/monitoring.rs requires both, and finds them by their names: `ALERT fires ...` and `ALERT stays quiet ...`.
 rule_files: [../../../dashboards/system/rules.yaml]
 evaluation_interval: 1m
 group_eval_order: [chatsystem.records, chatsystem.alerts]

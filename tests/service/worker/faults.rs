@@ -1,7 +1,7 @@
 //! Failing backends: callers get the correct error, no command is executed partially, and the worker recovers
 //! without a restart.
 
-use crate::system::{System, eventually, is_outcome_unknown};
+use crate::worker::system::{System, eventually, is_outcome_unknown};
 use async_trait::async_trait;
 use chat::backends::Embedded;
 use chat::error::{Error, Result};

@@ -1,6 +1,6 @@
 //! Normal use, through `Ops`, queue, worker, store and index.
 
-use crate::system::{Chat, System, eventually, is_outcome_unknown};
+use crate::worker::system::{Chat, System, eventually, is_outcome_unknown};
 use chat::command::Queue;
 use chat::error::Error;
 use chat::metrics;

@@ -4,7 +4,7 @@
 //! A kill is simulated by dropping the tokio runtime: none of its tasks continues, and everything in memory
 //! is lost.
 
-use crate::system::{Chat, System, eventually};
+use crate::worker::system::{Chat, System, eventually};
 use chat::error::Error;
 use chat::model::GapCause;
 use chat::ops::counts;

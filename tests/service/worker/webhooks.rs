@@ -1,6 +1,6 @@
 //! Workers that send to the same webhook, at the same time or one after the other.
 
-use crate::system::{Chat, System, eventually};
+use crate::worker::system::{Chat, System, eventually};
 use async_trait::async_trait;
 use chat::clock;
 use chat::model::WebhookUrl;

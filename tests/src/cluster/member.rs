@@ -7,8 +7,6 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-pub(super) const BUILD_ARGUMENTS: &str =
-    "-p api -p worker --features api/cluster,worker/cluster,api/otlp,worker/otlp";
 /// Time to start on a busy machine, while all servers are available.
 const READY_DEADLINE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -39,9 +37,9 @@ impl Role {
 
     fn command(self) -> Command {
         if self == Self::Api {
-            return Command::new(built("chat-api", BUILD_ARGUMENTS));
+            return Command::new(built("chat-api"));
         }
-        let mut worker = Command::new(built("chat-worker", BUILD_ARGUMENTS));
+        let mut worker = Command::new(built("chat-worker"));
         match self {
             Self::Upkeep => worker.args(["reconcile", "--every", "1"]),
             _ => worker.args(["run", "--role", self.name()]),

@@ -68,7 +68,7 @@ impl Children {
             "metadata": { "name": "acme", "namespace": "default" },
             "spec": spec,
         });
-        let operator = built("chat-operator", "-p operator");
+        let operator = built("chat-operator");
         let render = ["render", "-f", "-"];
         let rendered = run(Command::new(operator).args(render), &resource.to_string());
         let rendered = rendered.expect("the operator accepted this specification before");
