@@ -9,14 +9,16 @@ mod chat_api;
 pub mod controller;
 mod credentials;
 mod identity;
+mod status;
 mod write;
 
 pub use credentials::{ROTATE_KEY, secret_name};
 
 use crate::build::checksum;
 use crate::crd::{ApplicationIdentity, ChatApplication, ChatSystem, DeletionPolicy};
+use crate::failure::Failure;
 use crate::observe::Guarded;
-use crate::status::{Failure, StatusWriter, SystemEvent};
+use crate::status::{StatusWriter, SystemEvent};
 use chat_api::{ChatApi, ChatApiError};
 use credentials::Credentials;
 use k8s_openapi::api::core::v1::Secret;

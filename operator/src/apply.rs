@@ -7,16 +7,18 @@ mod prune;
 pub mod replicas;
 pub mod slots;
 
-pub use child::{APPLIED_HASH, LastApply};
+pub use child::LastApply;
 pub use preview::{Preview, preview};
 
-use crate::build::{CHECKSUM, Component, Deployments, Objects};
+use crate::build::{CHECKSUM, Deployments, Objects};
+use crate::failure::Failure;
 use crate::kinds::Kind;
+use crate::names::Component;
 use crate::observe::child_state::{
     ChildId, ChildState, DeploymentFacts, Facts, JobFacts, find_deployment,
 };
-use crate::observe::migration;
-use crate::status::{Failure, Migration, Rollout};
+use crate::observe::migration::{self, Migration};
+use crate::observe::rollout::Rollout;
 use child::{ApplyOutcome, DesiredChild};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::networking::v1::Ingress;

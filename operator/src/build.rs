@@ -19,10 +19,9 @@ mod pod_monitor;
 mod service;
 mod service_accounts;
 
-pub(crate) use config_map::name as config_map_name;
 pub use deployments::Deployments;
 pub use meta::{
-    CHECKSUM, COMPONENT, Component, MANAGER, SETTINGS_CHECKSUM, all_objects_selector, selector,
+    APPLIED_HASH, CHECKSUM, COMPONENT, MANAGER, SETTINGS_CHECKSUM, all_objects_selector, selector,
     system_labels, system_objects_selector,
 };
 pub(crate) use meta::{checksum, common as common_metadata};

@@ -10,7 +10,7 @@
 //! example after a forced deletion of the pod. Leader election is not needed, because this does no harm:
 //!
 //! - Children are written by server-side apply with one field manager, so writing the same document twice changes nothing.
-//!   If the other operator wrote an outdated one, `apply::APPLIED_HASH` differs, and the next complete reconcile corrects it.
+//!   If the other operator wrote an outdated one, `build::APPLIED_HASH` differs, and the next complete reconcile corrects it.
 //! - A child is only deleted with the uid and the resourceVersion that were just read.
 //! - The number of pods and the status are replaced with the resourceVersion that was read, so one of two concurrent writes
 //!   fails and is decided again. A role may be scaled twice within the cooldown, but never beyond what its queues need.
@@ -19,35 +19,25 @@
 use crate::application;
 use crate::apply::slots::RolloutSlots;
 use crate::crd::ChatSystem;
+use crate::gauges;
 use crate::metrics::{self, Outcome};
+use crate::observe::Guarded;
 use crate::observe::children::Children;
-use crate::observe::{Guarded, watched_api};
 use crate::reconcile::{Context, State};
 use crate::sample::PERIOD;
-use crate::status::{StatusWriter, SystemEvent};
+use crate::watch::{DEBOUNCE, MAX_CONCURRENT, report_unreadable, version, watch};
 use futures::future::{BoxFuture, join, ready};
-use futures::stream::{BoxStream, select_all};
+use futures::stream::select_all;
 use futures::{FutureExt, StreamExt};
-use kube::core::NamespaceResourceScope;
-use kube::core::error_boundary::InvalidObject;
 use kube::runtime::controller::{Action, Config, Error, applier};
-use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{ObjectRef, Store, store};
-use kube::runtime::watcher::{self, watcher};
-use kube::runtime::{Predicate, PredicateConfig, WatchStreamExt, predicates};
-use kube::{Client, Resource, ResourceExt};
-use serde::de::DeserializeOwned;
+use kube::{Client, ResourceExt};
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// Changes of a resource within this time are handled by one reconcile.
-pub const DEBOUNCE: Duration = Duration::from_millis(100);
-/// The maximum number of concurrent reconciles. They mostly wait for the API server, RabbitMQ and pods.
-pub const MAX_CONCURRENT: u16 = 50;
 /// The maximum time between two complete reconciles. Changed Secrets are only noticed this way, because the operator may
 /// read Secrets by name, but not watch them.
 const RESYNC: Duration = Duration::from_secs(60);
@@ -137,64 +127,6 @@ pub fn start(
     Ok((check, join(running, applications).map(drop).boxed()))
 }
 
-/// Keeps the store of a kind up to date. Returns each object that is new or changed, except in its status.
-pub fn watch<K>(
-    client: &Client,
-    namespace: Option<&str>,
-    writer: Writer<K>,
-) -> BoxStream<'static, ObjectRef<K>>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + Clone
-        + Debug
-        + DeserializeOwned
-        + Send
-        + Sync
-        + 'static,
-{
-    let api = watched_api::<K>(client, namespace);
-    let changes = watcher(api, watcher::Config::default())
-        .default_backoff()
-        // Managed fields are large and not needed here.
-        .modify(|object| object.meta_mut().managed_fields = None)
-        .reflect(writer)
-        .applied_objects()
-        .predicate_filter(version, PredicateConfig::default());
-    let changed_object = async |change: watcher::Result<K>| match change {
-        Ok(object) => Some(ObjectRef::from_obj(&object)),
-        Err(error) => {
-            metrics::count_watch_error(&error);
-            tracing::warn!(kind = %K::kind(&()), %error, "cannot watch; trying again");
-            None
-        }
-    };
-    changes.filter_map(changed_object).boxed()
-}
-
-/// Reports a stored resource that this version of the operator cannot parse.
-pub async fn report_unreadable<K: Resource<DynamicType = ()>>(
-    status_writer: &StatusWriter,
-    resource: &K,
-    invalid: &InvalidObject,
-) {
-    let (kind, name) = (K::kind(&()), resource.name_any());
-    tracing::warn!(%kind, name, %invalid, "cannot parse a resource");
-    let event = SystemEvent {
-        is_warning: true,
-        reason: "Unreadable".to_owned(),
-        note: format!("this version of the operator cannot parse the {kind}: {invalid}"),
-    };
-    status_writer.publish_event(resource, event).await;
-}
-
-/// Changes with the specification, the labels and the annotations of a system, but not with its status.
-fn version<K: Resource>(system: &K) -> Option<u64> {
-    predicates::generation
-        .combine(predicates::labels)
-        .combine(predicates::annotations)
-        .hash_property(system)
-}
-
 impl Controller {
     /// Reconciles a system, unless that is impossible, and returns when to do it again.
     async fn reconcile(&self, resource: &Guarded) -> Action {
@@ -259,7 +191,7 @@ impl Controller {
     fn forget(&self, system: &ObjectRef<Guarded>) {
         self.systems().remove(system);
         let namespace = system.namespace.as_deref().unwrap_or_default();
-        metrics::remove_system(namespace, &system.name);
+        gauges::remove_system(namespace, &system.name);
     }
 
     fn systems(&self) -> MutexGuard<'_, HashMap<ObjectRef<Guarded>, ManagedSystem>> {

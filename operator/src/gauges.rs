@@ -1,12 +1,13 @@
 //! The gauges of each system. They are stored as plain numbers and formatted when Prometheus requests them.
 //!
 //! Gauges of the `prometheus` crate would each store name, help and labels, thirty times as much as is stored
-//! here.
+//! here. The gauges of a deleted system are removed. A value that is unknown is absent.
 
-use crate::build::Component;
 use crate::crd::Role;
+use crate::names::Component;
 use crate::observe::child_state::CronJobFacts;
-use crate::status::{Observation, Rollout};
+use crate::observe::rollout::Rollout;
+use crate::status::Observation;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -118,7 +119,7 @@ pub fn remove_system(namespace: &str, name: &str) {
 }
 
 /// The gauges in the text format of Prometheus.
-pub(super) fn render() -> String {
+pub fn render() -> String {
     format_gauges(&systems())
 }
 

@@ -1,11 +1,10 @@
 //! Decides whether a new version has to wait for the maintenance window. Other changes do not wait: until the window begins,
 //! the operator applies them to the running version.
 
-use crate::build::Component;
 use crate::crd::ImageDigests;
+use crate::names::Component;
 use crate::observe::child_state::{ChildId, ChildState, DeploymentFacts, find_deployment};
-use crate::observe::migration;
-use crate::status::Migration;
+use crate::observe::migration::{self, Migration};
 use crate::validate::System;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::jiff::Timestamp;

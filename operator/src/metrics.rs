@@ -1,10 +1,5 @@
-//! All metrics of the operator: their names, their labels, and one function to record each.
-//!
-//! The metrics of a deleted system are removed. A value that is unknown is absent.
-
-mod systems;
-
-pub use systems::{record_cron_jobs, record_observation, remove_system};
+//! The metrics of the operator itself: their names, their labels, and one function to record each.
+//! `gauges` has those of each system.
 
 use kube::runtime::watcher;
 use prometheus::{Histogram, HistogramOpts, IntCounterVec, Opts, Registry, TextEncoder};
@@ -73,11 +68,11 @@ pub fn count_watch_error(error: &watcher::Error) {
     }
 }
 
-/// All metrics in the text format of Prometheus.
+/// These metrics in the text format of Prometheus.
 pub fn render() -> String {
     let families = METRICS.registry.gather();
     let text = TextEncoder::new().encode_to_string(&families);
-    text.expect("metrics have a text form") + &systems::render()
+    text.expect("metrics have a text form")
 }
 
 impl Metrics {

@@ -9,13 +9,15 @@ pub mod migration;
 pub mod optional;
 pub mod pods;
 pub mod queues;
+pub mod rollout;
 mod schema;
 
 use crate::build::checksum;
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey, TlsMode};
 use crate::sample::retry_delay;
-use crate::signing_key::complete_spec;
-use crate::validate::{Observed, SecretFacts, Secrets, SourceKind, secret_names, source_names};
+use crate::validate::{
+    Observed, SecretFacts, Secrets, SourceKind, complete_spec, secret_names, source_names,
+};
 use chat::adapters::endpoint::{
     MANAGEMENT_URL_PARTS, URL_PARTS, check_credentials, complete_url, join_url,
 };

@@ -1,10 +1,10 @@
 //! `chat-operator preview`: prints what this operator would change for the ChatSystems of a cluster, without changing it.
 
 use crate::apply;
+use crate::clock::now;
 use crate::crd::ChatSystem;
 use crate::manifest;
 use crate::observe::{read_secrets, watched_api};
-use crate::reconcile::now;
 use crate::run::client;
 use crate::signing_key;
 use crate::validate::validate;

@@ -6,23 +6,28 @@
 use crate::apply::replicas::{ScaleOutcome, scale};
 use crate::apply::slots::{RolloutSlots, has_other_secrets, has_outdated_deployments};
 use crate::apply::{Applier, ApplyError, LastApply};
-use crate::build::{Component, Objects, build, selector};
+use crate::build::{Objects, build, selector};
+use crate::clock::now;
 use crate::crd::{ChatSystem, ChatSystemStatus, Role};
+use crate::failure::Failure;
+use crate::gauges;
 use crate::kinds::Kind;
 use crate::maintenance;
 use crate::metrics::{self, Outcome};
+use crate::names::Component;
 use crate::observe::child_state::{ChildId, ChildState, CronJobFacts, Facts, find_deployment};
 use crate::observe::children::Children;
-use crate::observe::migration::{self, FailedMigration};
+use crate::observe::migration::{self, FailedMigration, Migration};
 use crate::observe::optional::{self, Discovery};
 use crate::observe::pods::PodObservation;
 use crate::observe::queues::{ManagementApi, ManagementClient, QueueObservation};
+use crate::observe::rollout::Rollout;
 use crate::observe::{SecretContents, read_secrets};
 use crate::scaling::{QueueMetrics, ScalingHistory, decide, hibernate};
 use crate::signing_key;
 use crate::status::{
-    Failure, Migration, Observation, RoleWorkers, Rollout, StatusWriter, WrittenStatus, compute,
-    events, foreign_autoscaler_event, is_migrating, is_schema_missing, is_significant_change,
+    Observation, RoleWorkers, StatusWriter, WrittenStatus, compute, events,
+    foreign_autoscaler_event, is_migrating, is_schema_missing, is_significant_change,
     scaling_event, scaling_history, with_backlog_of,
 };
 use crate::validate::{Observed, System, validate};
@@ -530,10 +535,10 @@ impl Context {
             resource.namespace().unwrap_or_default(),
             resource.name_any(),
         );
-        metrics::record_observation(&namespace, &name, &state.observed, &status.conditions);
+        gauges::record_observation(&namespace, &name, &state.observed, &status.conditions);
         let facts = |component| cron_job_facts(children, resource, component);
         let (reconciliation, audit) = (facts(Component::Reconcile), facts(Component::Audit));
-        metrics::record_cron_jobs(&namespace, &name, reconciliation, audit);
+        gauges::record_cron_jobs(&namespace, &name, reconciliation, audit);
 
         let is_backlog_recent = state
             .backlog_written
@@ -628,11 +633,6 @@ fn cron_job_facts(
         Some(Facts::CronJob(facts)) => *facts,
         _ => CronJobFacts::default(),
     }
-}
-
-/// The current time from `chat::clock`, in the type used here.
-pub(crate) fn now() -> Timestamp {
-    Timestamp::from_millisecond(chat::clock::now().get()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The operator's HTTP port, with `/livez`, `/readyz` and `/metrics` only.
 
-use crate::metrics;
+use crate::{gauges, metrics};
 use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
@@ -35,5 +35,6 @@ async fn ready(State(waits_for): State<ReadinessCheck>) -> Response {
 
 async fn render() -> Response {
     let content_type = "text/plain; version=0.0.4; charset=utf-8";
-    ([(header::CONTENT_TYPE, content_type)], metrics::render()).into_response()
+    let text = metrics::render() + &gauges::render();
+    ([(header::CONTENT_TYPE, content_type)], text).into_response()
 }

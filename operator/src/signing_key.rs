@@ -4,7 +4,8 @@
 //! no owner: like the data, it stays when the ChatSystem is deleted, and the next one with this name uses it.
 
 use crate::build::{common_metadata, system_labels};
-use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey};
+use crate::crd::{ChatSystem, SecretKey};
+use crate::names::default_signing_key;
 use crate::validate::{SecretFacts, Secrets};
 use chat::clock;
 use k8s_openapi::api::core::v1::Secret;
@@ -13,29 +14,13 @@ use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
 use std::collections::BTreeMap;
 
-const KEY: &str = "key";
-
-fn secret_name(resource: &ChatSystem) -> String {
-    format!("{}-signing-key", resource.name_any())
-}
-
-/// The specification, in which the Secret is always named.
-pub fn complete_spec(resource: &ChatSystem) -> ChatSystemSpec {
-    let mut spec = resource.spec.clone();
-    let reference = &mut spec.api.auth.signing_key_secret_ref;
-    reference.get_or_insert_with(|| SecretKey {
-        name: secret_name(resource),
-        key: KEY.to_owned(),
-    });
-    spec
-}
-
 /// Whether the operator has to create the Secret. A hibernating system does not need it yet.
 pub fn is_missing(resource: &ChatSystem, secrets: &Secrets) -> bool {
     let spec = &resource.spec;
     let is_needed = spec.api.auth.signing_key_secret_ref.is_none() && !spec.is_hibernating();
+    let name = default_signing_key(&resource.name_any()).name;
     match secrets {
-        Secrets::Read(found) => is_needed && !found.contains_key(&secret_name(resource)),
+        Secrets::Read(found) => is_needed && !found.contains_key(&name),
         Secrets::NotRead => false,
     }
 }
@@ -45,25 +30,27 @@ pub fn expect_created(resource: &ChatSystem, secrets: &mut Secrets) {
     if is_missing(resource, secrets)
         && let Secrets::Read(found) = secrets
     {
+        let SecretKey { name, key } = default_signing_key(&resource.name_any());
         let facts = SecretFacts {
-            checksums: [(KEY.to_owned(), String::new())].into(),
+            checksums: [(key, String::new())].into(),
             url_problems: BTreeMap::new(),
         };
-        found.insert(secret_name(resource), facts);
+        found.insert(name, facts);
     }
 }
 
 pub async fn create(client: &Client, resource: &ChatSystem) -> Result<(), kube::Error> {
     let labels = system_labels(&resource.name_any())
         .map(|(label, value)| (label.to_owned(), value.to_owned()));
-    let key = clock::random_bytes::<32>();
-    let key: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+    let SecretKey { name, key } = default_signing_key(&resource.name_any());
+    let value = clock::random_bytes::<32>();
+    let value: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
     let secret = Secret {
         metadata: ObjectMeta {
-            name: Some(secret_name(resource)),
+            name: Some(name),
             ..common_metadata(&resource.spec, labels.into())
         },
-        string_data: Some([(KEY.to_owned(), key)].into()),
+        string_data: Some([(key, value)].into()),
         ..Secret::default()
     };
     let namespace = resource.namespace().unwrap_or_default();
@@ -79,6 +66,7 @@ pub async fn create(client: &Client, resource: &ChatSystem) -> Result<(), kube::
 mod tests {
     use super::*;
     use crate::manifest;
+    use crate::validate::complete_spec;
 
     #[test]
     fn a_secret_is_created_only_if_pods_need_it_and_the_specification_names_none() {

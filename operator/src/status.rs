@@ -3,31 +3,26 @@
 //! `observedGeneration` always names the specification that the status describes. Fields whose values are unknown
 //! at the moment keep the values of the previous status.
 
-mod application;
 mod changes;
 mod conditions;
 mod events;
 mod write;
 
-pub use application::application_status;
 pub use changes::{is_significant_change, round_down, with_backlog_of};
+pub(crate) use conditions::{condition, failed};
 pub use events::{SystemEvent, events, foreign_autoscaler_event, scaling_event};
 pub use write::{StatusWriter, WrittenStatus};
 
 use crate::crd::{ApiStatus, ChatSystem, ChatSystemStatus, ExposureType, Role, WorkerStatus};
+use crate::failure::Failure;
 use crate::kinds::Kind;
-use crate::observe::child_state::DeploymentFacts;
-use crate::scaling::{AckRate, LowDemand, PodCounts, ScalingDecision, ScalingHistory};
+use crate::observe::migration::Migration;
+use crate::observe::rollout::Rollout;
+use crate::scaling::{AckRate, LowDemand, ScalingDecision, ScalingHistory};
 use crate::validate::InvalidFields;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use std::collections::BTreeSet;
-
-/// The reason if the database has lost its tables after a migration. The operator does not create them again by itself, because
-/// an empty chat would hide the loss.
-pub const SCHEMA_MISSING: &str = "SchemaMissing";
-/// The reason if another version has migrated the database, and this one cannot use it.
-pub const SCHEMA_TOO_NEW: &str = "SchemaTooNew";
 
 /// What was observed about a system in a reconcile, successful or not.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -58,49 +53,6 @@ pub struct Observation {
     pub queue_metrics: Option<Result<(), Failure>>,
     /// The number of dead letters. `None`: unknown.
     pub dead_letters: Option<u64>,
-}
-
-/// A failure as conditions report it: a reason for programs, and a message that says what to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// In CamelCase.
-    pub reason: String,
-    pub message: String,
-}
-
-impl Failure {
-    pub fn new(reason: &str, message: impl Into<String>) -> Self {
-        Self {
-            reason: reason.to_owned(),
-            message: message.into(),
-        }
-    }
-}
-
-/// The state of the migration Job for the current specification.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Migration {
-    /// The Job does not exist yet, for example because the specification is invalid.
-    #[default]
-    None,
-    Running,
-    /// With the Job's own message.
-    Complete(String),
-    Failed(Failure),
-}
-
-/// The state of a Deployment's rollout.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rollout {
-    pub desired: i32,
-    pub replicas: i32,
-    pub ready: i32,
-    /// All pods have the newest template.
-    pub is_updated: bool,
-    /// All pods have the newest template and are available, and their number is as desired.
-    pub complete: bool,
-    /// The version that all pods run. Absent during a rollout.
-    pub version: Option<String>,
 }
 
 /// The workers of one role.
@@ -207,36 +159,6 @@ pub fn is_migrating(status: &ChatSystemStatus) -> bool {
 /// Whether the status says that the database has lost its tables.
 pub fn is_schema_missing(status: &ChatSystemStatus) -> bool {
     conditions::reported_missing_schema(&status.conditions).is_some()
-}
-
-impl From<&DeploymentFacts> for Rollout {
-    fn from(facts: &DeploymentFacts) -> Self {
-        let is_updated = facts.is_observed && facts.replicas == facts.updated;
-        let complete =
-            is_updated && facts.updated == facts.desired && facts.available == facts.updated;
-        Self {
-            desired: facts.desired,
-            replicas: facts.replicas,
-            ready: facts.ready,
-            is_updated,
-            complete,
-            version: facts.version().filter(|_| complete).map(str::to_owned),
-        }
-    }
-}
-
-impl Rollout {
-    pub fn pod_counts(&self) -> PodCounts {
-        PodCounts {
-            replicas: self.desired,
-            ready: self.ready,
-        }
-    }
-
-    /// At least one pod is ready, or the desired number is 0.
-    fn is_working(&self) -> bool {
-        self.ready > 0 || self.desired == 0
-    }
 }
 
 /// The version, if all Deployments run the same one.

@@ -12,11 +12,10 @@ mod sources;
 pub use secrets::{SecretFacts, SecretValue, Secrets, secret_names};
 pub use sources::{SourceKind, source_names};
 
-use crate::build::{Component, config_map_name};
 use crate::crd::{
     ChatSystem, ChatSystemSpec, ExposureType, RESERVED_PREFIXES, Role, SECRETS_VOLUME, SecretKey,
 };
-use crate::signing_key;
+use crate::names::{Component, config_map_name, default_signing_key};
 use chat::model::Network;
 use kube::ResourceExt;
 use std::collections::BTreeMap;
@@ -116,7 +115,7 @@ impl Reason {
 /// Returns all invalid fields, not only the first.
 pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, InvalidFields> {
     let name = resource.name_any();
-    let spec = &signing_key::complete_spec(resource);
+    let spec = &complete_spec(resource);
     let references = secrets::references(spec);
     let mut invalid = Vec::new();
     invalid.extend(invalid_name(&name));
@@ -149,6 +148,14 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
             .into(),
         operator_namespace: observed.operator_namespace.clone(),
     })
+}
+
+/// The specification, in which the Secret with the signing key is always named.
+pub fn complete_spec(resource: &ChatSystem) -> ChatSystemSpec {
+    let mut spec = resource.spec.clone();
+    let reference = &mut spec.api.auth.signing_key_secret_ref;
+    reference.get_or_insert_with(|| default_signing_key(&resource.name_any()));
+    spec
 }
 
 fn invalid_field(field: impl Into<String>, message: impl Into<String>) -> InvalidField {

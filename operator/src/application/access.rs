@@ -3,8 +3,8 @@
 use super::chat_api::{API_UNAVAILABLE, ChatApi};
 use super::{Context, SYSTEM_NOT_FOUND, StepError, namespace};
 use crate::crd::{ChatApplication, ChatSystem};
+use crate::failure::Failure;
 use crate::observe::api_pod::api_url;
-use crate::status::Failure;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 

@@ -1,8 +1,8 @@
 //! Requests to the HTTP API of a ChatSystem, which creates applications and their keys.
 
 use crate::crd::Quota;
+use crate::failure::Failure;
 use crate::observe::{describe, read_body};
-use crate::status::Failure;
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

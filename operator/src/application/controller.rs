@@ -4,11 +4,11 @@
 //! report a revoked key. So each reconcile checks all of it, including the ChatSystem, and writes only what differs.
 
 use super::Context;
-use crate::controller::{DEBOUNCE, MAX_CONCURRENT, report_unreadable, watch};
 use crate::crd::ChatApplication;
 use crate::metrics;
 use crate::observe::Guarded;
 use crate::status::StatusWriter;
+use crate::watch::{DEBOUNCE, MAX_CONCURRENT, report_unreadable, watch};
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt};
 use kube::core::DeserializeGuard;

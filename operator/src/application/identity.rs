@@ -8,7 +8,8 @@ use super::chat_api::{Application, ChatApi, ChatApiError};
 use super::{known_identity, namespace};
 use crate::build::checksum;
 use crate::crd::{ApplicationIdentity, ChatApplication};
-use crate::status::{Failure, SystemEvent};
+use crate::failure::Failure;
+use crate::status::SystemEvent;
 use kube::ResourceExt;
 use sha2::{Digest, Sha256};
 

@@ -1,14 +1,14 @@
 //! Computes the status of a ChatApplication.
 
-use super::Failure;
-use super::conditions::{condition, failed};
-use crate::application::secret_name;
+use super::secret_name;
 use crate::crd::{ChatApplication, ChatApplicationStatus};
+use crate::failure::Failure;
+use crate::status::{condition, failed};
 use k8s_openapi::jiff::Timestamp;
 
 /// The new status. `failure`: why the Secret does not contain a valid key, or why the quota cannot be set or the application
 /// cannot be deleted.
-pub fn application_status(
+pub(super) fn application_status(
     resource: &ChatApplication,
     failure: Option<&Failure>,
     now: Timestamp,

@@ -1,10 +1,12 @@
 //! Writes the finalizer, the status and the Secret of a ChatApplication, each only if it differs. A write fails if the object has
 //! changed since it was read, or was deleted and created again. The next reconcile then decides again.
 
+use super::status::application_status;
 use super::{Context, StepError, known_identity, namespace, secret_name};
+use crate::clock::now;
 use crate::crd::{ApplicationIdentity, ChatApplication};
-use crate::reconcile::now;
-use crate::status::{Failure, SystemEvent, application_status, events};
+use crate::failure::Failure;
+use crate::status::{SystemEvent, events};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::{Api, ResourceExt};

@@ -1,7 +1,7 @@
 //! Decides whether a child has to be written, and writes it.
 
 use super::{ALREADY_EXISTS, Applier, ApplyError};
-use crate::build::MANAGER;
+use crate::build::{APPLIED_HASH, MANAGER};
 use crate::kinds::Kind;
 use crate::observe::child_state::{self, ChildId, ChildState};
 use kube::Api;
@@ -10,10 +10,6 @@ use kube::core::Status;
 use serde::Serialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-
-/// The annotation with the checksum of the document that was applied last, perhaps by another operator. It is not part of
-/// a pod template, so it does not cause a rollout.
-pub const APPLIED_HASH: &str = "chatsystem.io/applied-hash";
 
 /// The result of an apply, kept to recognize later changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Sets the number of pods of a Deployment. This is the only place that does. It uses the `scale` subresource
 //! with the resourceVersion that was just read, so of two concurrent writers one fails and retries.
 
-use crate::build::Component;
 use crate::crd::ChatSystem;
+use crate::names::Component;
 use crate::observe::child_state;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;

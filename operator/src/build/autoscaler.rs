@@ -1,7 +1,8 @@
 //! The HorizontalPodAutoscaler of the API, if `spec.api.autoscaling` is set and the system is not hibernating. Workers have
 //! none: the operator scales them by the length of their queues.
 
-use super::meta::{self, Component};
+use super::meta;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference, HorizontalPodAutoscaler, HorizontalPodAutoscalerSpec, MetricSpec,

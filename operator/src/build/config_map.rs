@@ -3,20 +3,17 @@
 
 use super::{meta, pod};
 use crate::crd::{ChatSystemSpec, ExposureType, LogLevel, NumberingMode, RateLimit, TlsMode};
+use crate::names::config_map_name;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{ConfigMap, EnvVar};
 use std::collections::BTreeMap;
 
 pub(super) fn build(system: &System) -> ConfigMap {
     ConfigMap {
-        metadata: meta::of_system(system, name(&system.name)),
+        metadata: meta::of_system(system, config_map_name(&system.name)),
         data: Some(settings(&system.spec)),
         ..ConfigMap::default()
     }
-}
-
-pub(crate) fn name(system: &str) -> String {
-    format!("{system}-config")
 }
 
 /// The settings that cause a rollout when they change. `CHAT_EXPECTED_REPLICAS` is not one of them: it matters

@@ -1,8 +1,8 @@
 //! The CronJobs for reconciliation and the audit. Concurrent or killed runs do no harm; `Forbid` only avoids
 //! needless work. A hibernating system has no CronJobs.
 
-use super::meta::{self, Component};
-use super::pod;
+use super::{meta, pod};
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, JobSpec, JobTemplateSpec};
 use k8s_openapi::api::core::v1::Container;

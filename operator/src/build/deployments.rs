@@ -1,8 +1,9 @@
 //! The Deployments: one for the API and one for each worker role.
 
-use super::meta::{self, CHECKSUM, Component, SETTINGS_CHECKSUM};
+use super::meta::{self, CHECKSUM, SETTINGS_CHECKSUM};
 use super::{config_map, pod};
 use crate::crd::Role;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,

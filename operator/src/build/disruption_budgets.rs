@@ -1,7 +1,8 @@
 //! One PodDisruptionBudget for each Deployment: by default, draining nodes evicts one pod at a time. A pod that is not
 //! ready never blocks the drain.
 
-use super::meta::{self, Component};
+use super::meta;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 

@@ -1,9 +1,9 @@
 //! The HTTPRoute of the Gateway API that exposes the API, if `spec.exposure.type` is HTTPRoute.
 
-use super::meta::{self, Component};
-use super::service;
+use super::{meta, service};
 use crate::crd::ExposureType;
 use crate::kinds::Kind;
+use crate::names::Component;
 use crate::validate::System;
 use kube::core::DynamicObject;
 use serde_json::json;

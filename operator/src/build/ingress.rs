@@ -1,8 +1,8 @@
 //! The Ingress that exposes the API, if `spec.exposure.type` is Ingress.
 
-use super::meta::{self, Component};
-use super::pod;
+use super::{meta, pod};
 use crate::crd::ExposureType;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::networking::v1::{
     HTTPIngressPath, HTTPIngressRuleValue, Ingress, IngressBackend, IngressRule,

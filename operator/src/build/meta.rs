@@ -1,6 +1,7 @@
 //! Names, labels, annotations and owner references of the children.
 
-use crate::crd::{ChatSystem, ChatSystemSpec, Role};
+use crate::crd::{ChatSystem, ChatSystemSpec};
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::Resource;
@@ -18,47 +19,13 @@ pub const MANAGER: &str = "chat-operator";
 pub const CHECKSUM: &str = "chatsystem.io/checksum";
 /// The annotation of pod templates that changes with the settings, and so causes a rollout.
 pub const SETTINGS_CHECKSUM: &str = "chatsystem.io/settings-checksum";
+/// The annotation with the checksum of the document that was applied last, perhaps by another operator. It is not part of
+/// a pod template, so it does not cause a rollout.
+pub const APPLIED_HASH: &str = "chatsystem.io/applied-hash";
 
 pub(super) const NAME: &str = "app.kubernetes.io/name";
 const INSTANCE: &str = "app.kubernetes.io/instance";
 pub const COMPONENT: &str = "app.kubernetes.io/component";
-
-/// The part of a system that a pod belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Component {
-    Api,
-    Worker(Role),
-    Migrate,
-    Reconcile,
-    Audit,
-}
-
-impl Component {
-    /// The components with a Deployment.
-    pub const WITH_DEPLOYMENT: [Self; 5] = [
-        Self::Api,
-        Self::Worker(Role::Chats),
-        Self::Worker(Role::Messages),
-        Self::Worker(Role::Indexing),
-        Self::Worker(Role::Webhooks),
-    ];
-
-    /// The value of the label `COMPONENT`, and the suffix of the objects' names.
-    pub fn name(self) -> String {
-        match self {
-            Self::Api => "api".to_owned(),
-            Self::Worker(role) => format!("worker-{}", role.name()),
-            Self::Migrate => "migrate".to_owned(),
-            Self::Reconcile => "reconcile".to_owned(),
-            Self::Audit => "audit".to_owned(),
-        }
-    }
-
-    /// The name of this component's objects in the given system.
-    pub fn object_name(self, system: &str) -> String {
-        format!("{system}-{}", self.name())
-    }
-}
 
 /// Metadata of a child that belongs to the whole system.
 pub(super) fn of_system(system: &System, name: String) -> ObjectMeta {

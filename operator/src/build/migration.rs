@@ -3,8 +3,9 @@
 //! The Job only runs `chat-worker migrate`. Exchanges, queues and the search index are created by the workers
 //! when they start, so the migration does not wait for RabbitMQ, Redis or Elasticsearch.
 
-use super::meta::{self, CHECKSUM, Component};
+use super::meta::{self, CHECKSUM};
 use super::pod;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::batch::v1::{
     Job, JobSpec, PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement,

@@ -1,8 +1,9 @@
 //! The NetworkPolicies. The first one restricts the traffic of all pods of the system, the second one lets
 //! clients reach the API.
 
-use super::meta::{self, Component, MANAGER, NAME};
+use super::meta::{self, MANAGER, NAME};
 use super::pod;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::networking::v1::{
     NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyIngressRule, NetworkPolicyPeer,

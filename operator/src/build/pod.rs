@@ -3,9 +3,9 @@
 
 mod files;
 
-use super::meta::{self, Component};
-use super::{config_map, service_accounts};
+use super::{meta, service_accounts};
 use crate::crd::{ChatSystemSpec, Placement, PullPolicy};
+use crate::names::{Component, config_map_name};
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{
     Capabilities, ConfigMapEnvSource, Container, EnvFromSource, EnvVar, PodSecurityContext,
@@ -121,7 +121,7 @@ fn complete_container(
         image_pull_policy: Some(pull_policy.to_owned()),
         env_from: Some(vec![EnvFromSource {
             config_map_ref: Some(ConfigMapEnvSource {
-                name: config_map::name(&system.name),
+                name: config_map_name(&system.name),
                 optional: None,
             }),
             ..EnvFromSource::default()

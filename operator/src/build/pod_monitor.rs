@@ -1,7 +1,6 @@
 //! The PodMonitor through which the Prometheus Operator finds the metrics of the pods, if it is enabled.
 
-use super::meta;
-use super::pod;
+use super::{meta, pod};
 use crate::kinds::Kind;
 use crate::validate::System;
 use kube::core::DynamicObject;

@@ -1,8 +1,8 @@
 //! The Service in front of the API.
 
-use super::meta::{self, Component};
-use super::pod;
+use super::{meta, pod};
 use crate::crd::{ChatSystem, ServiceType};
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;

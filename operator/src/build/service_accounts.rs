@@ -1,6 +1,7 @@
 //! The ServiceAccounts of the pods. They get no token and no rights, and exist only to assign cloud roles.
 
-use super::meta::{self, Component};
+use super::meta;
+use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::ServiceAccount;
 

@@ -2,7 +2,8 @@
 //! depend on how the API is exposed.
 
 use super::pods::{is_active, is_ready, pod_url};
-use crate::build::{API_PORT_NAME, Component, selector};
+use crate::build::{API_PORT_NAME, selector};
+use crate::names::Component;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, Client};

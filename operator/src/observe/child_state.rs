@@ -7,10 +7,10 @@ mod schedule;
 pub use cron_jobs::CronJobFacts;
 pub(super) use cron_jobs::cron_job_facts;
 
-use crate::apply::APPLIED_HASH;
-use crate::build::{CHECKSUM, Component, MANAGER, system_labels};
+use crate::build::{APPLIED_HASH, CHECKSUM, MANAGER, system_labels};
 use crate::crd::ChatSystem;
 use crate::kinds::Kind;
+use crate::names::Component;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::networking::v1::Ingress;
@@ -49,7 +49,7 @@ pub struct ChildState {
     /// A checksum of the names of the fields that the operator manages (`managed_fields_hash`). It changes when
     /// another field manager takes over one of them, including labels and annotations.
     pub managed_fields_hash: Option<u64>,
-    /// The annotation `apply::APPLIED_HASH`.
+    /// The annotation `build::APPLIED_HASH`.
     pub applied_hash: Option<String>,
     /// The annotation `build::CHECKSUM`, which only the migration Job has.
     pub checksum: Option<String>,

@@ -3,8 +3,8 @@
 use super::child_state::{self, ChildId, ChildState, Facts, JobFacts};
 use super::exit_message::exit_message;
 use crate::build::{CHECKSUM, system_objects_selector};
+use crate::failure::Failure;
 use crate::kinds::Kind;
-use crate::status::{Failure, Migration};
 use chat::adapters::endpoint::CHECK_ADDRESS;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
@@ -15,6 +15,18 @@ use std::collections::BTreeMap;
 
 /// A failed Job is created again after this time, because its cause may have been fixed.
 const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(10);
+
+/// The state of the migration Job for the current specification.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Migration {
+    /// The Job does not exist yet, for example because the specification is invalid.
+    #[default]
+    None,
+    Running,
+    /// With the Job's own message.
+    Complete(String),
+    Failed(Failure),
+}
 
 /// A failed migration. It is kept because the pods that reported the failure may have been deleted by the next
 /// reconcile, and the Job may have been created again under the same name.

@@ -3,11 +3,14 @@
 
 use super::child_state::{ChildId, ChildState, Facts, JobFacts, without_pod_name};
 use super::exit_message::{exit_message, without_account};
+use super::migration::{self, Migration};
+use super::rollout::Rollout;
 use super::schema::schema_failure;
-use super::{RequestTimer, migration, read_body};
-use crate::build::{ADMIN_PORT, COMPONENT, Component, system_objects_selector};
+use super::{RequestTimer, read_body};
+use crate::build::{ADMIN_PORT, COMPONENT, system_objects_selector};
 use crate::crd::ChatSystem;
-use crate::status::{Failure, Migration, Rollout};
+use crate::failure::Failure;
+use crate::names::Component;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use k8s_openapi::jiff::Timestamp;

@@ -2,9 +2,9 @@
 
 use super::{RequestTimer, describe, read_body};
 use crate::crd::Role;
+use crate::failure::Failure;
 use crate::sample::{self, COLUMNS, Progress, Sample, queue_metrics};
 use crate::scaling::QueueMetrics;
-use crate::status::Failure;
 use chat::adapters::endpoint::check_credentials;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use reqwest::{Certificate, Client, Response, StatusCode, Url, redirect};

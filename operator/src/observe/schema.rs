@@ -1,9 +1,10 @@
 //! Recognizes in the readiness report of a pod that the database answers, but does not have the tables that the program needs.
 //! Waiting does not help then.
 
-use crate::build::{Component, selector};
+use crate::build::selector;
 use crate::crd::ChatSystem;
-use crate::status::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
+use crate::failure::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
+use crate::names::Component;
 use chat::adapters::endpoint::{CHECK_DATABASE, RUN_MIGRATE, USE_LATER_RELEASE};
 use kube::ResourceExt;
 

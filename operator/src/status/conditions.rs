@@ -1,8 +1,11 @@
 //! The conditions Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied, BackendsReady,
 //! QueueMetricsAvailable and DeadLetters.
 
-use super::{Failure, Migration, Observation, Rollout, SCHEMA_MISSING, SCHEMA_TOO_NEW};
+use super::Observation;
 use crate::crd::{ChatSystem, Role};
+use crate::failure::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
+use crate::observe::migration::Migration;
+use crate::observe::rollout::Rollout;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
@@ -22,14 +25,14 @@ enum Cause {
 
 /// A condition without its generation and transition time.
 #[derive(Clone)]
-pub(super) struct NewCondition {
+pub(crate) struct NewCondition {
     type_: &'static str,
     status: &'static str,
     reason: String,
     message: String,
 }
 
-pub(super) fn condition(
+pub(crate) fn condition(
     type_: &'static str,
     status: &'static str,
     reason: &str,
@@ -44,13 +47,13 @@ pub(super) fn condition(
 }
 
 /// A condition that is False because of a failure.
-pub(super) fn failed(type_: &'static str, failure: &Failure) -> NewCondition {
+pub(crate) fn failed(type_: &'static str, failure: &Failure) -> NewCondition {
     condition(type_, "False", &failure.reason, failure.message.clone())
 }
 
 impl NewCondition {
     /// Adds the generation and the transition time, which stays the same if the status did not change.
-    pub(super) fn complete(
+    pub(crate) fn complete(
         self,
         generation: Option<i64>,
         before: &[Condition],

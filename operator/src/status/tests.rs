@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::crd::{ChatSystemSpec, HttpRoute, ParentReference};
+use crate::failure::SCHEMA_MISSING;
 use crate::manifest;
+use crate::observe::child_state::DeploymentFacts;
 use crate::scaling::ScalingReason;
 use crate::validate::{self, InvalidField};
 

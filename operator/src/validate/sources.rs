@@ -2,8 +2,8 @@
 //! volumes. Programs read them only when they start, so a change has to replace the pods.
 
 use super::{InvalidField, Observed, Reason, Secrets};
-use crate::build::Component;
 use crate::crd::ChatSystemSpec;
+use crate::names::Component;
 use k8s_openapi::api::core::v1::{EnvFromSource, EnvVar, KeyToPath, Volume};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,10 +10,11 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use operator::build::{CHECKSUM, Component, Objects, SETTINGS_CHECKSUM, build, selector};
+use operator::build::{CHECKSUM, Objects, SETTINGS_CHECKSUM, build, selector};
 use operator::crd::{ExposureType, HttpRoute, ImageDigests, ParentReference, Role};
 use operator::kinds::Kind;
 use operator::manifest;
+use operator::names::Component;
 use operator::validate::{Observed, validate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,8 +7,9 @@ use chat::model::Network;
 use chat::ops::limits::Rates;
 use clap::{Arg, Args, Command};
 use k8s_openapi::api::core::v1::{ConfigMap, PodSpec};
-use operator::build::{Component, build};
+use operator::build::build;
 use operator::crd::{ChatSystem, NumberingMode, OPERATOR_SETTINGS, TlsMode};
+use operator::names::Component;
 use std::collections::BTreeMap;
 
 /// The value of a key in a Secret of the samples. With `plaintext`, URLs are without TLS.

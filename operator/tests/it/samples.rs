@@ -1,9 +1,10 @@
 //! The sample resources, and the systems and objects built from them.
 
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
-use operator::build::{Component, Objects, build};
+use operator::build::{Objects, build};
 use operator::crd::{ChatSystem, ChatSystemSpec};
 use operator::manifest;
+use operator::names::Component;
 use operator::validate::{Observed, SecretFacts, Secrets, System, validate};
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! The files with addresses, certificate authorities and keys. Each file is one key of a mounted Secret, and a
 //! setting contains its path. If a Secret contains the parts of a URL, the path is that of a directory with these parts.
 
-use crate::build::meta::Component;
 use crate::crd::{SECRETS_VOLUME, SecretKey};
+use crate::names::Component;
 use crate::validate::System;
 use chat::adapters::endpoint::MANAGEMENT_URL_PARTS;
 use k8s_openapi::api::core::v1::{
