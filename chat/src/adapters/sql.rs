@@ -13,6 +13,7 @@ mod dialect;
 mod fold;
 mod gaps;
 mod global_reader;
+mod keys;
 mod list;
 mod member_chats;
 mod members;

@@ -1,11 +1,17 @@
 //! Parses the value of one setting. An error says what is wrong with it; clap adds the value, so secrets are checked
 //! elsewhere.
 
-use super::servers::CaFile;
 use crate::adapters::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url};
 use secrecy::SecretString;
 use std::net::SocketAddr;
 use std::path::Path;
+
+/// A file with certificate authorities.
+#[derive(Clone, Debug)]
+pub(super) struct CaFile {
+    pub(super) path: String,
+    pub(super) pem: Vec<u8>,
+}
 
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     // `localhost` is the only host name that is accepted: others would require a DNS lookup.

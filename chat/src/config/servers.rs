@@ -1,6 +1,7 @@
 //! Where the servers of a cluster are, and how their connections are protected.
 
-use super::{InvalidSettings, invalid, parse, problem};
+use super::parse::{self, CaFile};
+use super::{InvalidSettings, invalid, problem};
 use crate::adapters::endpoint::{Endpoint, Trust, check_credentials, complete_url};
 use clap::{Args, ValueEnum};
 use secrecy::{ExposeSecret, SecretString};
@@ -88,13 +89,6 @@ pub enum Server {
 pub enum Numbering {
     Redis,
     Mysql,
-}
-
-/// A file with certificate authorities.
-#[derive(Clone, Debug)]
-pub(super) struct CaFile {
-    pub(super) path: String,
-    pub(super) pem: Vec<u8>,
 }
 
 /// The servers behind `chat-api` and `chat-worker`.

@@ -42,7 +42,7 @@ impl Ops {
         user: Option<User>,
         after: Option<EventId>,
     ) -> Result<Listener> {
-        let listener = self.hub.listen(tenant.app(), after).await?;
+        let listener = Listener::open(&self.hub, tenant.app(), after).await?;
         let (members, reading) = (&self.ports.members, &self.hub.reading_members);
         Ok(match user {
             Some(user) => {

@@ -6,7 +6,7 @@
 //! an index at the same time, they choose the same name, and the server accepts only one of them.
 
 use super::names::Names;
-use super::schema;
+use super::schema::{self, IndexMeta};
 use super::server::{REQUEST_TIMEOUT, Server};
 use crate::error::{Error, Result};
 use crate::model::Millis;
@@ -14,7 +14,7 @@ use crate::ops::search::RULES_VERSION;
 use elasticsearch::indices::{
     IndicesCreateParts, IndicesDeleteParts, IndicesGetParts, IndicesPutMappingParts,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,19 +46,6 @@ struct Mappings {
     meta: IndexMeta,
 }
 
-/// What the mapping of an index contains in `_meta`.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct IndexMeta {
-    /// The index was compared with the store after its creation.
-    pub(super) filled: bool,
-    /// When the index was first seen without an alias.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) unused_since: Option<Millis>,
-    /// The version of the rules that the words of the index are made by.
-    pub(super) rules: u32,
-}
-
 /// What a writer has to know about the indices.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IndexState {
@@ -66,17 +53,6 @@ pub(super) struct IndexState {
     pub(super) next_exists: bool,
     /// The index in use was built by newer rules than those of this program.
     pub(super) is_newer: bool,
-}
-
-impl IndexMeta {
-    /// For an index by the rules of this program.
-    pub(super) fn new(filled: bool) -> Self {
-        Self {
-            filled,
-            unused_since: None,
-            rules: RULES_VERSION,
-        }
-    }
 }
 
 impl Indices {

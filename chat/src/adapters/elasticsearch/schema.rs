@@ -15,11 +15,12 @@
 //! The source is not stored: the contents of hits are read from the store, and an index is
 //! rebuilt from there.
 
-use super::indices::IndexMeta;
-use crate::model::{AppId, ChatKey, Number};
+use crate::model::{AppId, ChatKey, Millis, Number};
+use crate::ops::search::RULES_VERSION;
 use crate::ports::{Digest, IndexDocument, IndexEntry, IndexWrite};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 /// Enough for several hundred million messages. Routing puts all documents of a tenant into one shard.
@@ -176,6 +177,30 @@ pub(super) fn chat_of(term: &str) -> Option<ChatKey> {
 /// The version of a message whose document has this version (`IndexWrite::stored_order`).
 pub(super) fn version_of(order: u64) -> u64 {
     order >> 1
+}
+
+/// What the mapping of an index contains in `_meta`.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct IndexMeta {
+    /// The index was compared with the store after its creation.
+    pub(super) filled: bool,
+    /// When the index was first seen without an alias.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) unused_since: Option<Millis>,
+    /// The version of the rules that the words of the index are made by.
+    pub(super) rules: u32,
+}
+
+impl IndexMeta {
+    /// For an index by the rules of this program.
+    pub(super) fn new(filled: bool) -> Self {
+        Self {
+            filled,
+            unused_since: None,
+            rules: RULES_VERSION,
+        }
+    }
 }
 
 #[cfg(test)]

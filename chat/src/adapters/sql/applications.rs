@@ -1,8 +1,8 @@
 //! `Applications` and `ApplicationRecords`: applications and their keys.
 
-use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged, page};
-use super::list::ListQuery;
-use super::reader::signed;
+use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged};
+use super::keys::signed;
+use super::list::{ListQuery, page};
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
 use crate::error::Result;

@@ -5,10 +5,10 @@ use super::changes::decode_items;
 use super::decode::{
     ColumnReader, LIVE, MESSAGE_COLUMNS, damaged, live_chat, live_message, prefixed,
 };
+use super::keys::{bind_chat_key, signed};
 use super::list::{ListQuery, skip_damaged};
-use super::reader::{chat_columns, signed};
+use super::reader::chat_columns;
 use super::statement::{any_of, placeholders, select_chunks};
-use super::writer::bind_chat_key;
 use crate::error::Result;
 use crate::model::{
     AppId, Change, ChangedObject, ChatKey, DeletedObject, EventId, LoggedChange, MessageKey,

@@ -1,11 +1,11 @@
 //! Decodes result rows into the types of `rows` and `model`.
 
-use super::list::KeyedRow;
 use crate::error::{Error, Result};
 use crate::model::{
     AppId, Author, Chat, ChatKey, Content, EventId, Fingerprint, Gap, GapCause, Message,
-    MessageKey, Metadata, Millis, Name, Number, Page, Rev, Scope, State, Token, Uid,
+    MessageKey, Metadata, Millis, Name, Number, Rev, Scope, State, Token, Uid,
 };
+use crate::ports::StoredRequest;
 use crate::rows::{ChatRow, Count, CountKey, MessageRow};
 use sqlx::any::AnyRow;
 use sqlx::{Any, Decode, Row, Type};
@@ -320,15 +320,19 @@ pub(super) fn live_message(row: MessageRow) -> Option<Message> {
     })
 }
 
-/// Builds a page. `rows` holds one row more than `limit` if another page follows.
-pub(super) fn page<K: Copy, T>(mut rows: Vec<KeyedRow<K, T>>, limit: u32) -> Page<T, K> {
-    let more = rows.len() > limit as usize;
-    rows.truncate(limit as usize);
-    let next = rows.last().filter(|_| more).map(|(key, _)| *key);
-    let data = rows.into_iter().filter_map(|(_, row)| row).collect();
-    Page { data, next }
-}
-
 pub(super) fn damaged(what: &str) -> Error {
     Error::internal(format!("invalid value in the database: {what}"))
+}
+
+/// Reads the numbers of the chat and of the object, and the fingerprint.
+pub(super) fn stored_request(row: &mut ColumnReader<'_>) -> Result<StoredRequest> {
+    let (chat, number) = (row.number()?, row.number()?);
+    let fingerprint = row
+        .fingerprint()?
+        .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
+    Ok(StoredRequest {
+        chat,
+        number,
+        fingerprint,
+    })
 }

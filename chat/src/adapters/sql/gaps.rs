@@ -1,7 +1,7 @@
 //! The ledger of gaps: numbers that were assigned but never stored.
 
 use super::decode::ColumnReader;
-use super::reader::signed;
+use super::keys::signed;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
 use crate::error::Result;

@@ -1,10 +1,11 @@
 //! `GlobalReader`: reads for administrators and for the indexer.
 
 use super::decode::{
-    ColumnReader, LIVE, MESSAGE_COLUMNS, damaged, live_chat, live_message, page, prefixed,
+    ColumnReader, LIVE, MESSAGE_COLUMNS, damaged, live_chat, live_message, prefixed,
 };
-use super::list::{KeyedRow, ListQuery, keys_only};
-use super::reader::{chat_columns, signed};
+use super::keys::signed;
+use super::list::{KeyedRow, ListQuery, keys_only, page};
+use super::reader::chat_columns;
 use super::window::count_fitting;
 use super::{Query, SqlStore};
 use crate::error::Result;

@@ -5,6 +5,7 @@ use super::tx::{Session, Tx};
 use super::{Query, SqlStore};
 use crate::error::{Error, Result};
 use crate::metrics;
+use crate::model::Page;
 use std::fmt::Debug;
 
 /// What a list selects, and how a row is decoded.
@@ -117,4 +118,13 @@ pub(super) fn skip_damaged<T>(key: &impl Debug, row: Result<T>) -> Result<Option
         }
         row => row.map(Some),
     }
+}
+
+/// Builds a page. `rows` holds one row more than `limit` if another page follows.
+pub(super) fn page<K: Copy, T>(mut rows: Vec<KeyedRow<K, T>>, limit: u32) -> Page<T, K> {
+    let more = rows.len() > limit as usize;
+    rows.truncate(limit as usize);
+    let next = rows.last().filter(|_| more).map(|(key, _)| *key);
+    let data = rows.into_iter().filter_map(|(_, row)| row).collect();
+    Page { data, next }
 }

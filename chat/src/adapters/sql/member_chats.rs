@@ -3,11 +3,11 @@
 //! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of deleted messages, or of
 //! messages by the user alone, would make each list slow.
 
-use super::decode::{ColumnReader, LIVE, MESSAGE_COLUMNS, live_chat, live_message, page};
-use super::list::{ListQuery, skip_damaged};
-use super::reader::{chat_columns, signed};
+use super::decode::{ColumnReader, LIVE, MESSAGE_COLUMNS, live_chat, live_message};
+use super::keys::{MESSAGE_KEY, bind_chat_key, bind_message_key, signed};
+use super::list::{ListQuery, page, skip_damaged};
+use super::reader::chat_columns;
 use super::statement::{any_of, select_chunks};
-use super::writer::{MESSAGE_KEY, bind_chat_key, bind_message_key};
 use super::{Query, Tx};
 use crate::error::Result;
 use crate::model::{Chat, ChatKey, MemberChat, Message, MessageKey, Number, Page, TenantId, User};

@@ -3,8 +3,9 @@
 //! conditions that were checked long ago.
 
 use super::decode::{CHAT_BYTES, ColumnReader, DELETED, KIND_MESSAGES, LIVE, MESSAGE_BYTES};
+use super::keys::bind_chat_key;
 use super::statement::{any_of, placeholders, select_chunks};
-use super::writer::{bind_chat_key, write_ledger};
+use super::writer::write_ledger;
 use super::{Query, SqlStore, Tx};
 use crate::error::Result;
 use crate::model::{AppId, ChatKey, MessageKey, Millis, Number};

@@ -2,14 +2,14 @@
 
 use super::decode::{
     CHAT_COLUMNS, ColumnReader, KIND_MESSAGES, LIVE, MESSAGE_COLUMNS, damaged, live_chat,
-    live_message, page, prefixed,
+    live_message, prefixed, stored_request,
 };
-use super::list::{ListQuery, skip_damaged};
+use super::keys::{
+    MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key, signed,
+};
+use super::list::{ListQuery, page, skip_damaged};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::window::page_of_messages;
-use super::writer::{
-    MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key,
-};
 use super::{Backend, Query, SqlStore};
 use crate::error::{Error, Result};
 use crate::model::{
@@ -279,28 +279,10 @@ pub(super) async fn stored_requests(
     uids.iter().map(result).collect()
 }
 
-/// Reads the numbers of the chat and of the object, and the fingerprint.
-pub(super) fn stored_request(row: &mut ColumnReader<'_>) -> Result<StoredRequest> {
-    let (chat, number) = (row.number()?, row.number()?);
-    let fingerprint = row
-        .fingerprint()?
-        .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
-    Ok(StoredRequest {
-        chat,
-        number,
-        fingerprint,
-    })
-}
-
 fn chat_state_sql() -> String {
     "SELECT c.state, a.state FROM chats c JOIN applications a ON a.app_id = c.app_id \
      WHERE c.app_id = ? AND c.number = ?"
         .to_owned()
-}
-
-/// SQL integers are signed. Clamping is safe, because all numbers are below `i64::MAX`.
-pub(super) fn signed(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
 }
 
 impl SqlStore {

@@ -1,7 +1,6 @@
 //! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound to.
 
-use super::decode::{ColumnReader, damaged};
-use super::reader::stored_request;
+use super::decode::{ColumnReader, damaged, stored_request};
 use super::restore::lost_numbers;
 use super::statement::insert;
 use super::{SqlStore, Tx};

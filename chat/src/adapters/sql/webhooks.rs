@@ -3,8 +3,8 @@
 
 use super::applications::lock_application;
 use super::decode::{ColumnReader, LIVE, damaged};
+use super::keys::signed;
 use super::list::skip_damaged;
-use super::reader::signed;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
 use crate::error::Result;

@@ -1,8 +1,8 @@
 //! Reads a page of a chat's messages, and up to which number no message is missing (`complete_through`).
 
 use super::decode::{ColumnReader, MESSAGE_COLUMNS, live_message};
+use super::keys::signed;
 use super::list::{KeyedRow, ListQuery};
-use super::reader::signed;
 use super::{Query, Tx};
 use crate::error::Result;
 use crate::model::{ChatKey, Message, MessageKey, Number, Scope};

@@ -7,6 +7,9 @@ use super::changes::log_changes;
 use super::decode::{CHAT_COLUMNS, ColumnReader, MESSAGE_COLUMNS, counted_columns, state_code};
 use super::dialect::Dialect;
 use super::gaps::explained;
+use super::keys::{
+    CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key,
+};
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{Query, SqlStore, Tx};
@@ -18,10 +21,6 @@ use crate::rows::{
 };
 use async_trait::async_trait;
 use std::collections::BTreeSet;
-
-const CHAT_KEY: &str = "app_id = ? AND number = ?";
-pub(super) const MESSAGE_KEY: &str = "app_id = ? AND chat_number = ? AND number = ?";
-pub(super) const PRECONDITION_KEY: &str = "app_id = ? AND chat_number = ? AND rev = ?";
 
 #[async_trait]
 impl Writer for SqlStore {
@@ -174,18 +173,6 @@ async fn read_messages(
         existing.messages.insert(row.key, row);
     }
     Ok(())
-}
-
-pub(super) fn bind_chat_key(query: Query, key: &ChatKey) -> Query {
-    query.bind(key.app.get()).bind(key.number.as_i64())
-}
-
-pub(super) fn bind_message_key(query: Query, key: &MessageKey) -> Query {
-    bind_chat_key(query, &key.chat).bind(key.number.as_i64())
-}
-
-pub(super) fn bind_precondition_key(query: Query, chat: ChatKey, rev: Rev) -> Query {
-    bind_chat_key(query, &chat).bind(rev.as_i64())
 }
 
 // ------------------------------------------------------------------------------------------------ write

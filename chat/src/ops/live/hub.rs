@@ -1,7 +1,6 @@
 //! The feeds of all applications that have readers in this process.
 
 use super::feed::Feed;
-use super::listener::{Listener, MAX_BEHIND};
 use crate::error::Result;
 use crate::model::{AppId, EventId};
 use crate::ports::{ChangeLog, ChangeNotifier, Notification};
@@ -12,6 +11,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::task::AbortOnDropHandle;
 
+/// A reader that has missed more changes starts again instead of reading them all.
+pub(super) const MAX_BEHIND: u64 = 10_000;
 /// How often the hub looks for changes without a notification, and for deleted applications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a feed without readers is kept for those that reconnect, and for the next request of a reader that polls.
@@ -49,11 +50,12 @@ impl Hub {
         })
     }
 
-    pub(crate) async fn listen(
+    /// The feed of an application, and the position of a reader that starts after `after`, or now.
+    pub(super) async fn feed(
         self: &Arc<Self>,
         app: AppId,
         after: Option<EventId>,
-    ) -> Result<Listener> {
+    ) -> Result<(Arc<Feed>, EventId)> {
         self.tasks.get_or_init(|| {
             let (hub, notifier) = (Arc::downgrade(self), Arc::clone(&self.notifier));
             [
@@ -68,7 +70,7 @@ impl Hub {
         };
         if let Some(open) = self.feeds().get_mut(&app) {
             open.last_used = Instant::now();
-            return Ok(Listener::new(self, &open.feed, last));
+            return Ok((Arc::clone(&open.feed), last));
         }
         let start = match after {
             Some(after) => self.start_of_feed(app, after).await?,
@@ -84,7 +86,7 @@ impl Hub {
                 _following: AbortOnDropHandle::new(tokio::spawn(following)),
             }
         });
-        Ok(Listener::new(self, &open.feed, last))
+        Ok((Arc::clone(&open.feed), last))
     }
 
     /// After a restart, all readers come back with nearly the same position. The feed starts at that of the first one, so

@@ -2,18 +2,16 @@
 
 use super::event::{Event, Events, MAX_READER_BYTES, read_objects};
 use super::feed::{Feed, RETRY_PAUSE};
-use super::hub::Hub;
+use super::hub::{Hub, MAX_BEHIND};
 use super::membership::{InChat, Membership};
 use crate::error::Result;
-use crate::model::{EventId, Signal};
+use crate::model::{AppId, EventId, Signal};
 use std::future::pending;
 use std::sync::Arc;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, watch};
 use tokio::time::sleep;
 
-/// A reader that has missed more changes starts again instead of reading them all.
-pub(super) const MAX_BEHIND: u64 = 10_000;
 /// Objects that a reader reads by itself at a time.
 const READ_LIMIT: usize = 64;
 /// The same for changes of which a user may see only some.
@@ -44,15 +42,16 @@ pub enum Next {
 }
 
 impl Listener {
-    pub(super) fn new(hub: &Arc<Hub>, feed: &Arc<Feed>, last: EventId) -> Self {
-        Self {
+    pub(crate) async fn open(hub: &Arc<Hub>, app: AppId, after: Option<EventId>) -> Result<Self> {
+        let (feed, last) = hub.feed(app, after).await?;
+        Ok(Self {
             hub: Arc::clone(hub),
-            feed: Arc::clone(feed),
             is_live: feed.subscribe(),
+            feed,
             last,
             signals: None,
             membership: None,
-        }
+        })
     }
 
     /// `next` also returns what is not in the log.

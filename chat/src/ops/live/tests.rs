@@ -148,7 +148,7 @@ impl Fixture {
     }
 
     async fn listen(&self, after: Option<EventId>) -> Listener {
-        self.hub.listen(app(), after).await.unwrap()
+        Listener::open(&self.hub, app(), after).await.unwrap()
     }
 }
 
