@@ -84,17 +84,16 @@ check: fmt lint no-drivers ## format, lints, and what the programs may link
 fmt: ## check the formatting
 	cargo fmt --all --check
 
-lint: ## clippy with warnings denied, also of what a build without a cluster links, and the library without any driver
+lint: ## clippy with warnings denied, also of what a build without a cluster links
 	cargo build --locked --workspace --all-targets --features $(EVERYTHING)
 	cargo build --locked --workspace --test control_plane --features $(EVERYTHING)
-	cargo clippy --locked -p chat -p standalone -p bench -- -D warnings
-	cargo check --locked -p chat --no-default-features
+	cargo clippy --locked -p standalone -p bench -- -D warnings
 
 # The output of cargo goes to a variable first, so that a failure of cargo is not mistaken for an empty tree.
-no-drivers: ## the library alone and chat-operator link no driver, chat-standalone none of the cluster's and no traces
+no-drivers: ## the rules and chat-operator link no driver, chat-standalone none of the cluster's and no traces
 	@tree=$$(cargo tree --locked -p standalone -e normal --prefix none); \
 	! grep -E '^(lapin|redis|elasticsearch|sqlx-mysql|opentelemetry.*) ' <<< "$$tree" || { echo "chat-standalone must not link these"; exit 1; }
-	@for package in chat operator; do \
+	@for package in ops operator; do \
 		tree=$$(cargo tree --locked -p $$package -e normal --prefix none); \
 		! grep -E '^(sqlx|sqlx-.*|tantivy|lapin|redis|elasticsearch|opentelemetry.*) ' <<< "$$tree" || { echo "$$package must not link these"; exit 1; }; \
 	done

@@ -3,9 +3,9 @@
 use crate::client_address::bucket_address;
 use crate::error::HttpProblem;
 use crate::problem_type::ProblemType;
-use chat::clock;
-use chat::ops::limits::{Rate, Verdict, take};
 use http::{HeaderMap, header};
+use model::clock;
+use model::rates::{Rate, Verdict, take};
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
@@ -29,7 +29,7 @@ pub(crate) struct AuthFailures {
 
 #[derive(Default)]
 struct State {
-    /// The bucket of each address that has sent a wrong credential, see `chat::ops::limits`.
+    /// The bucket of each address that has sent a wrong credential, see `model::rates`.
     buckets: HashMap<IpAddr, i64>,
     /// Hashes of credentials that were valid.
     known: HashSet<u64>,

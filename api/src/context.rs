@@ -1,10 +1,10 @@
 //! The context of one request, which the middleware and the extractors share.
 
-use chat::command::Origin;
-use chat::model::{AppId, KeyId};
-use chat::ops::limits::Verdict;
 use http::Method;
 use http::request::Parts;
+use model::command::Origin;
+use model::rates::Verdict;
+use model::{AppId, KeyId};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

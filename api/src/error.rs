@@ -6,9 +6,9 @@
 use crate::problem_type::ProblemType;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use chat::error::Error;
-use chat::model::{GapCause, InvalidValue, Number, Uid};
 use http::{HeaderValue, StatusCode, header};
+use model::error::Error;
+use model::{GapCause, InvalidValue, Number, Uid};
 use serde::Serialize;
 use std::cell::LazyCell;
 use utoipa::ToSchema;

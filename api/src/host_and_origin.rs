@@ -5,8 +5,8 @@ use crate::error::HttpProblem;
 use crate::problem_type::ProblemType;
 use crate::request::media_type::MediaType;
 use crate::settings::ApiSettings;
-use chat::config::Auth;
 use http::{HeaderMap, HeaderValue, Method, Uri, header};
+use process::settings::Auth;
 use std::net::Ipv4Addr;
 
 pub(crate) fn refuse_foreign_pages(

@@ -1,4 +1,4 @@
-//! The HTTP API of ChatSystem on top of `chat::ops`, and the server that accepts its connections.
+//! The HTTP API of ChatSystem on top of `ops`, and the server that accepts its connections.
 //!
 //! A request passes through `middleware` (context, rate limits, deadline), the extractors in `request`,
 //! a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,

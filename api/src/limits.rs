@@ -9,10 +9,9 @@ use crate::client_address::bucket_address;
 use crate::context::{NamedVerdict, RequestContext};
 use crate::error::HttpProblem;
 use crate::state::ApiState;
-use chat::clock;
-use chat::model::{AppId, User};
-use chat::ops::limits::{Rate, Rates, Verdict};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use model::rates::{Rate, Rates, Verdict};
+use model::{AppId, User, clock};
 use std::fmt::Write;
 use std::net::IpAddr;
 

@@ -6,13 +6,13 @@
 //!
 //! Exit codes: 0 success, 1 failure, 2 invalid command line or setting.
 
+use adapters::{ClusterSettings, open_cluster};
 use anyhow::{Context, Result};
 use api::{ApiSettings, ServeLimits};
-use chat::backends::{ClusterSettings, open_cluster};
-use chat::config::Api;
-use chat::shutdown;
 use clap::Parser;
-use cli::bind;
+use ops::Ops;
+use process::settings::Api;
+use process::{bind, shutdown};
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -35,9 +35,9 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    cli::run(|Arguments { settings }| {
-        cli::start_logging(&settings.process)?;
-        cli::block_on(run(&settings))
+    process::run(|Arguments { settings }| {
+        process::start_logging(&settings.process)?;
+        process::block_on(run(&settings))
     })
 }
 
@@ -48,8 +48,8 @@ async fn run(settings: &Api) -> Result<()> {
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
     let api = bind(settings.serving.listen, "CHAT_LISTEN").await?;
     let admin = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
-    cli::warn_of_plaintext(&settings.servers);
-    cli::start_traces("chat-api", &servers, settings.otlp_sample)?;
+    process::warn_of_plaintext(&settings.servers);
+    process::start_traces("chat-api", &servers, settings.otlp_sample)?;
     let cluster = open_cluster(
         &servers,
         ClusterSettings {
@@ -63,7 +63,11 @@ async fn run(settings: &Api) -> Result<()> {
     let stop_admin = CancellationToken::new();
     let health = cluster.health_of_api();
     let admin_server = tokio::spawn(api::serve_admin(admin, health, stop_admin.clone()));
-    let router = api::router(cluster.ops.clone(), cluster.limiter.clone(), api_settings);
+    let router = api::router(
+        Ops::new(cluster.ports.clone()),
+        cluster.limiter.clone(),
+        api_settings,
+    );
     let limits = ServeLimits::from(&settings.serving);
     let api_server = tokio::spawn(api::serve(api, router, limits, stop.clone()));
 

@@ -18,14 +18,14 @@ use crate::trace_context::{
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use chat::model::AppId;
-use chat::{clock, traces};
 use futures::FutureExt;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use model::{AppId, clock};
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use telemetry::traces;
 
 /// The status in logs and metrics if the client disconnects before the response, as in nginx.
 const DISCONNECTED: u16 = 499;
@@ -86,7 +86,7 @@ impl Drop for Access {
         let record = context.record(std::mem::take);
         let elapsed = context.started.elapsed();
         let method = context.method.as_str();
-        chat::metrics::http_request(method, &self.route, status, elapsed.as_secs_f64());
+        telemetry::metrics::http_request(method, &self.route, status, elapsed.as_secs_f64());
         tracing::info!(
             target: "chat::access",
             request_id = context.request_id,

@@ -5,8 +5,7 @@
 //! are RFC 3339 in UTC with milliseconds.
 
 use crate::responses::ProcessingStatus;
-use chat::model::{self, Millis, Number};
-use chat::ports::KeyRecord;
+use model::{KeyRecord, Millis, Number};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -367,7 +366,7 @@ pub(crate) struct Gap {
 #[serde(rename_all = "snake_case")]
 #[expect(
     dead_code,
-    reason = "only its schema is used; chat::model::GapCause is serialized"
+    reason = "only its schema is used; model::GapCause is serialized"
 )]
 pub(crate) enum GapCause {
     Voided,

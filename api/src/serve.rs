@@ -66,9 +66,9 @@ impl ServeLimits {
     }
 }
 
-impl From<&chat::config::Serving> for ServeLimits {
+impl From<&process::settings::Serving> for ServeLimits {
     /// All connections may be those of one trusted proxy.
-    fn from(settings: &chat::config::Serving) -> Self {
+    fn from(settings: &process::settings::Serving) -> Self {
         let mut limits = Self::connections(settings.max_connections);
         if settings.trusted_proxies > 0 {
             limits.max_per_address = settings.max_connections;

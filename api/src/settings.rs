@@ -1,9 +1,9 @@
 //! The settings that the HTTP API needs.
 
-use chat::config::{Auth, InvalidSettings, Serving, Switch, Webhooks};
-use chat::model::Network;
-use chat::ops::limits::Rates;
-use chat::ops::user_tokens::SigningKeys;
+use model::Network;
+use model::rates::Rates;
+use model::user_tokens::SigningKeys;
+use process::settings::{Auth, InvalidSettings, Serving, Switch, Webhooks};
 
 #[derive(Clone, Debug)]
 pub struct ApiSettings {

@@ -5,8 +5,8 @@ use crate::error::HttpProblem;
 use crate::problem_type::ProblemType;
 use crate::settings::ApiSettings;
 use crate::streams::StreamPermits;
-use chat::ops::Ops;
-use chat::ports::Limiter;
+use ops::Ops;
+use ports::Limiter;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

@@ -5,10 +5,10 @@
 use crate::error::HttpProblem;
 use crate::problem_type::ProblemType;
 use crate::serve::{Connection, StreamInProgress};
-use chat::model::{AppId, User};
-use chat::{clock, metrics};
+use model::{AppId, User, clock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use telemetry::metrics;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The most permits of one user in this process. The others stay free for other users.

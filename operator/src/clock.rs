@@ -3,5 +3,5 @@
 use k8s_openapi::jiff::Timestamp;
 
 pub(crate) fn now() -> Timestamp {
-    Timestamp::from_millisecond(chat::clock::now().get()).unwrap_or_default()
+    Timestamp::from_millisecond(model::clock::now().get()).unwrap_or_default()
 }

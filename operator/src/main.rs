@@ -13,9 +13,11 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let outcome = match command().get_matches().subcommand() {
         Some(("run", arguments)) => run::run(arguments),
-        Some(("crd", _)) => cli::print(&manifest::definitions()),
-        Some(("render", arguments)) => render(arguments).and_then(|text| cli::print(&text)),
-        Some(("preview", arguments)) => preview::run(arguments).and_then(|text| cli::print(&text)),
+        Some(("crd", _)) => process::print(&manifest::definitions()),
+        Some(("render", arguments)) => render(arguments).and_then(|text| process::print(&text)),
+        Some(("preview", arguments)) => {
+            preview::run(arguments).and_then(|text| process::print(&text))
+        }
         _ => Ok(()),
     };
     match outcome {

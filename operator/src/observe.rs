@@ -18,13 +18,11 @@ use crate::sample::retry_delay;
 use crate::validate::{
     Observed, SecretFacts, Secrets, SourceKind, complete_spec, secret_names, source_names,
 };
-use chat::adapters::endpoint::{
-    MANAGEMENT_URL_PARTS, URL_PARTS, check_credentials, complete_url, join_url,
-};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::{Api, Client, Resource, ResourceExt};
+use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, check_credentials, complete_url, join_url};
 use queues::ManagementApi;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

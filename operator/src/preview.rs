@@ -40,7 +40,7 @@ pub fn command() -> Command {
 
 /// Returns the text to print.
 pub fn run(arguments: &ArgMatches) -> Result<String> {
-    cli::block_on_one_thread(preview_all(arguments))
+    process::block_on_one_thread(preview_all(arguments))
 }
 
 async fn preview_all(arguments: &ArgMatches) -> Result<String> {

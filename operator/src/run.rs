@@ -60,11 +60,11 @@ pub fn run(arguments: &ArgMatches) -> Result<()> {
             .unwrap_or_default()
     };
     let format = match text("log-format").as_str() {
-        "human" => chat::config::LogFormat::Human,
-        _ => chat::config::LogFormat::Json,
+        "human" => process::settings::LogFormat::Human,
+        _ => process::settings::LogFormat::Json,
     };
-    chat::telemetry::init(&text("log"), format).map_err(anyhow::Error::from_boxed)?;
-    cli::block_on_one_thread(run_operator(arguments))
+    process::logging::init(&text("log"), format).map_err(anyhow::Error::from_boxed)?;
+    process::block_on_one_thread(run_operator(arguments))
 }
 
 async fn run_operator(arguments: &ArgMatches) -> Result<()> {
@@ -73,7 +73,7 @@ async fn run_operator(arguments: &ArgMatches) -> Result<()> {
             .get_one::<String>(name)
             .filter(|text| !text.is_empty())
     };
-    let stop = chat::shutdown::on_signal()?;
+    let stop = process::shutdown::on_signal()?;
     let address = text("listen").map_or(DEFAULT_ADDRESS, String::as_str);
     let listener = tokio::net::TcpListener::bind(address)
         .await

@@ -6,8 +6,8 @@
 
 use crate::crd::Role;
 use crate::scaling::{Counters, QueueMetrics, Rates};
-use chat::command::{DEAD, Queue, SUSPECT, UNROUTED};
 use k8s_openapi::jiff::Timestamp;
+use model::command::{DEAD, Queue, SUSPECT, UNROUTED};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;

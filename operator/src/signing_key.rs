@@ -7,11 +7,11 @@ use crate::build::{common_metadata, system_labels};
 use crate::crd::{ChatSystem, SecretKey};
 use crate::names::default_signing_key;
 use crate::validate::{SecretFacts, Secrets};
-use chat::clock;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
+use model::clock;
 use std::collections::BTreeMap;
 
 /// Whether the operator has to create the Secret. A hibernating system does not need it yet.

@@ -16,8 +16,8 @@ use crate::crd::{
     ChatSystem, ChatSystemSpec, ExposureType, RESERVED_PREFIXES, Role, SECRETS_VOLUME, SecretKey,
 };
 use crate::names::{Component, config_map_name, default_signing_key};
-use chat::model::Network;
 use kube::ResourceExt;
+use model::Network;
 use std::collections::BTreeMap;
 
 /// The observed state that the build depends on.

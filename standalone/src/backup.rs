@@ -2,8 +2,8 @@
 //!
 //! The index is not copied: it is rebuilt from the database.
 
+use adapters::database_file;
 use anyhow::{Context, Result, bail};
-use chat::backends::{self, database_file};
 use std::path::Path;
 
 /// Returns the text to print. Takes no lock, because the chat may be running.
@@ -16,7 +16,7 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
             "{from} does not exist; set --data-dir or CHAT_DATA_DIR to the chat's data directory"
         );
     }
-    backends::backup(&data_dir, file)
+    adapters::backup(&data_dir, file)
         .await
         .with_context(|| format!("cannot copy {from} to {to}"))?;
     Ok(format!(

@@ -1,6 +1,6 @@
 //! The text printed after the start: the addresses, the data directory, and three commands to try.
 
-use chat::config::Auth;
+use process::settings::Auth;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 

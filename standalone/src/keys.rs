@@ -2,9 +2,9 @@
 //! start that needs it and has none in its settings. `backup` does not copy them.
 
 use anyhow::{Context, Result, bail};
-use chat::clock;
-use chat::config::{Auth, Standalone};
-use chat::ops::user_tokens::SigningKeys;
+use model::clock;
+use model::user_tokens::SigningKeys;
+use process::settings::{Auth, Standalone};
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -76,7 +76,7 @@ fn create(file: &Path) -> std::io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::model::{Millis, User};
+    use model::{Millis, User};
 
     #[test]
     fn tokens_stay_valid_after_a_restart() {

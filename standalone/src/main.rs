@@ -9,8 +9,8 @@ mod keys;
 mod lock;
 mod run;
 
-use chat::config::Standalone;
 use clap::{Parser, Subcommand};
+use process::settings::Standalone;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -42,14 +42,15 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    cli::run(|Arguments { settings, command }| match command {
-        Some(Command::Backup { file }) => {
-            cli::print(&cli::block_on(backup::backup(&settings.data_dir, &file))?)
-        }
-        Some(Command::AdminKey) => cli::print(&keys::show_admin_key(&settings)?),
+    process::run(|Arguments { settings, command }| match command {
+        Some(Command::Backup { file }) => process::print(&process::block_on(backup::backup(
+            &settings.data_dir,
+            &file,
+        ))?),
+        Some(Command::AdminKey) => process::print(&keys::show_admin_key(&settings)?),
         Some(Command::Run) | None => {
-            cli::start_logging(&settings.process)?;
-            cli::block_on(run::run(&settings))
+            process::start_logging(&settings.process)?;
+            process::block_on(run::run(&settings))
         }
     })
 }

@@ -6,13 +6,14 @@
 
 use crate::banner::banner;
 use crate::{key_command, keys, lock};
+use adapters::webhook_client::HttpWebhookClient;
+use adapters::{EmbeddedSettings, open_embedded};
 use anyhow::{Context, Result};
 use api::{ApiSettings, ServeLimits};
-use chat::adapters::webhook_client::HttpWebhookClient;
-use chat::backends::{EmbeddedSettings, open_embedded};
-use chat::config::{Auth, Standalone};
-use chat::shutdown;
-use cli::{bind, print};
+use ops::Ops;
+use ports::health::Health;
+use process::settings::{Auth, Standalone};
+use process::{bind, print, shutdown};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -47,7 +48,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     .with_context(|| format!("cannot open the data in {}", data_dir.display()))?;
     let worker = worker::start(
         &embedded.worker_ports,
-        &embedded.dirty,
+        embedded.take_overflow(),
         Duration::from_millis(settings.fold_interval_ms),
     )
     .await?;
@@ -65,12 +66,13 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     }
     tracing::info!(api = %api_listener.local_addr()?, admin = %admin_listener.local_addr()?, "ready");
     let stop_admin = CancellationToken::new();
-    let health = embedded.ops.health();
+    let health = Health::of_all(&embedded.ports);
+    let ops = Ops::new(embedded.ports.clone());
     let admin_server = tokio::spawn(api::serve_admin(admin_listener, health, stop_admin.clone()));
     let webhook_client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
-    let webhook_sender = embedded.ops.webhook_sender(webhook_client, api::event_json);
+    let webhook_sender = ops.webhook_sender(webhook_client, api::event_json);
     let webhook_task = tokio::spawn(worker::send_webhooks(webhook_sender, stop.clone()));
-    let router = api::router(embedded.ops.clone(), embedded.limiter.clone(), api_settings);
+    let router = api::router(ops, embedded.limiter.clone(), api_settings);
     let limits = ServeLimits::from(&settings.serving);
     let api_server = tokio::spawn(api::serve(api_listener, router, limits, stop.clone()));
 

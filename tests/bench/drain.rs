@@ -6,14 +6,13 @@ use crate::messages::{create_message, message_key};
 use crate::plain::PlainInserts;
 use crate::results::Results;
 use crate::text::TextGenerator;
+use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use anyhow::{Context, Result, ensure};
-use chat::backends::{Embedded, EmbeddedSettings, open_embedded};
-use chat::clock;
-use chat::command::{Command, CreateChat, Queue};
-use chat::model::{ChatKey, Name, Number, Uid};
-use chat::ops::Credential;
-use chat::ops::persist::{CommandResult, store};
-use chat::rows::CommandOutcome;
+use model::command::{Command, CreateChat, Queue};
+use model::rows::CommandOutcome;
+use model::{ChatKey, Name, Number, Uid, clock};
+use ops::persist::{CommandResult, store};
+use ops::{Credential, Ops};
 use std::path::Path;
 use std::time::Instant;
 
@@ -55,10 +54,10 @@ pub(crate) async fn round(dir: &Path, workload: &Workload, results: &mut Results
 /// Creates `rows` messages through `store`; returns rows per second.
 async fn drain(embedded: &Embedded, rows: usize) -> Result<f64> {
     let name = Name::parse("benchmark").ok().context("a name")?;
-    let created = embedded.ops.create_application(name, None).await?;
+    let ops = Ops::new(embedded.ports.clone());
+    let created = ops.create_application(name, None).await?;
     let token = created.application.token;
-    let tenant = embedded
-        .ops
+    let tenant = ops
         .authenticate(token.as_str(), Credential::Open)
         .await?
         .tenant;

@@ -139,7 +139,7 @@ async fn main() -> Result<()> {
 
 /// Fails on SIGINT or SIGTERM. It then drops `measuring`, which ends every process and removes the data.
 async fn unless_interrupted(measuring: impl Future<Output = Result<()>>) -> Result<()> {
-    let stop = chat::shutdown::on_signal()?;
+    let stop = process::shutdown::on_signal()?;
     tokio::select! {
         measured = measuring => measured,
         () = stop.cancelled() => anyhow::bail!("interrupted"),

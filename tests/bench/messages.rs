@@ -1,9 +1,8 @@
 //! Messages that bypass the API: as commands for a worker, and as rows for a database.
 
 use anyhow::{Context, Result};
-use chat::clock;
-use chat::command::{Command, CreateMessage};
-use chat::model::{AppId, ChatKey, Content, MessageKey, Number, Uid};
+use model::command::{Command, CreateMessage};
+use model::{AppId, ChatKey, Content, MessageKey, Number, Uid, clock};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, Database, Encode, Type};
 

@@ -26,7 +26,7 @@ impl Run {
     /// A run that has just ended on this machine.
     pub(crate) fn ended(rounds: usize, conditions: String) -> Self {
         Self {
-            date: chat::clock::now().to_rfc3339(),
+            date: model::clock::now().to_rfc3339(),
             commit: machine::commit(),
             machine: machine::describe(),
             rounds,

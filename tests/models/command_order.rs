@@ -12,7 +12,6 @@ mod protocol;
 mod rows;
 mod state;
 
-use chat::command::Command;
 use check::ALL;
 use check::Violation::{
     AcceptedLost, Collision, CountDrift, EditLost, LiveInDeletedChat, NotIndexed, WrongResult,
@@ -21,6 +20,7 @@ use commands::{
     Field, create_chat, create_message, delete_chat, delete_message, edit_chat,
     edit_created_message, edit_message,
 };
+use model::command::Command;
 use protocol::{CORRECT, Protocol};
 
 /// One message, accepted under the numbers 1 and 2, with edits of both fields through both numbers.

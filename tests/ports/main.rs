@@ -1,17 +1,7 @@
-//! Tests that need no server: conformance tests of the embedded adapters, and tests of `ops::persist`,
-//! `ops::index` and the SQLite files.
+//! Every adapter against the promises of its port, and the rules of storing on top of the ports.
 
-mod applications;
-mod backup;
-mod bisect;
-mod full_disk;
-mod index;
-mod limiter;
-mod memory_rows;
-mod migrations;
-mod numbers;
-mod plan;
-mod queue;
-mod search;
-mod store;
+mod conformance;
+mod embedded;
+mod rules;
+mod servers;
 mod test_application;

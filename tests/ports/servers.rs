@@ -1,4 +1,4 @@
-//! Conformance tests on real servers, whose addresses come from `conformance::servers`, and tests of what
+//! Conformance tests on real servers, whose addresses come from `testkit::servers`, and tests of what
 //! happens when these servers fail.
 
 mod elasticsearch;

@@ -2,12 +2,14 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::sql::SqlStore;
-use chat::command::{Command, CreateChat, CreateMessage, Queue};
-use chat::model::{Access, AppId, ChatKey, Content, KeyId, Millis, Name, Number, Token, Uid};
-use chat::ops::persist::{self, CommandResult};
-use chat::ports::{Applications, KeyRecord, NewApplication};
-use chat::{clock, rows::CommandOutcome};
+use adapters::sql::SqlStore;
+use model::command::{Command, CreateChat, CreateMessage, Queue};
+use model::rows::CommandOutcome;
+use model::{
+    Access, AppId, ChatKey, Content, KeyId, KeyRecord, Millis, Name, Number, Token, Uid, clock,
+};
+use ops::persist::{self, CommandResult};
+use ports::{Applications, NewApplication};
 
 pub(crate) struct TestApplication {
     pub(crate) app: AppId,

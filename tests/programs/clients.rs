@@ -1,10 +1,10 @@
 //! Clients that are generated from the OpenAPI document, and the usual libraries for server-sent events. The programs that
 //! use them are in tests/scripts/clients/.
 
-use chat::conformance::skip::{require_programs, require_success};
 use std::process::Command;
 use testkit::kubernetes::repository;
 use testkit::program::{ADMIN_KEY, Program};
+use testkit::skip::{require_programs, require_success};
 use tokio::task::spawn_blocking;
 
 const NODE: [&str; 2] = ["node:nodejs", "npm:npm"];

@@ -4,8 +4,6 @@
 use crate::cluster::check_cluster;
 use crate::deliveries::wait_until_empty;
 use crate::under_load::{CLIENTS, PAUSE, Writers, summary};
-use chat::conformance::private_server::PrivateServer;
-use chat::conformance::servers::MYSQL;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
@@ -14,8 +12,10 @@ use std::time::{Duration, Instant};
 use testkit::client::Client;
 use testkit::cluster::{Cluster, PrivateServers, Size as Processes};
 use testkit::load::Load;
+use testkit::private_server::PrivateServer;
 use testkit::queues::Queues;
 use testkit::seed::Seed;
+use testkit::servers::MYSQL;
 
 const TWO_OF_EACH: Processes = Processes {
     apis: 2,

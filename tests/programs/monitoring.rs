@@ -8,7 +8,7 @@ use testkit::dashboards::{dashboards, files, list, metrics_in, queries, read, ru
 use testkit::kubernetes::repository;
 
 const METRIC_DEFINITIONS: [&str; 3] = [
-    "chat/src/metrics/registry.rs",
+    "crates/telemetry/src/metrics/registry.rs",
     "operator/src/metrics.rs",
     "operator/src/metrics/systems.rs",
 ];

@@ -2,11 +2,11 @@
 //! use data from earlier responses. No response may be a server error or deviate from the document, and every request
 //! that the document allows must be accepted. `openapi.py` lists the rules that the document cannot express.
 
-use chat::conformance::skip::{require_programs, require_success};
 use std::path::Path;
 use std::process::{Command, Output};
 use testkit::program::{ADMIN_KEY, Program};
 use testkit::seed::Seed;
+use testkit::skip::{require_programs, require_success};
 use tokio::task::spawn_blocking;
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! Webhooks to receivers that fail, to the internal network, and to the receiver in docs/live.md.
 
-use chat::conformance::skip::require_programs;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -12,6 +11,7 @@ use testkit::eventually::eventually;
 use testkit::kubernetes::repository;
 use testkit::process::Process;
 use testkit::program::Program;
+use testkit::skip::require_programs;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 

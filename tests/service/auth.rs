@@ -3,8 +3,8 @@
 use crate::contract::DOCUMENT;
 use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use api::ApiSettings;
-use chat::config::Auth;
 use http::Method;
+use process::settings::Auth;
 use serde_json::json;
 
 /// Returns the token and the key of the new application.

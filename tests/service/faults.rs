@@ -1,26 +1,26 @@
 //! Failures of the backends, as a client sees them.
 
 use crate::system::{ADMIN_KEY, Call, Response, call, eventually, skip, without_keys};
+use adapters::memory::limiter::MemoryLimiter;
+use adapters::memory::notifier::MemoryNotifier;
+use adapters::memory::numbers::MemoryNumbers;
+use adapters::sql::{SqlStore, open_sqlite};
 use api::ApiSettings;
 use async_trait::async_trait;
 use axum::Router;
-use chat::adapters::memory_limiter::MemoryLimiter;
-use chat::adapters::memory_notifier::MemoryNotifier;
-use chat::adapters::memory_numbers::MemoryNumbers;
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::command::{Command, CreateChat, DeleteChat, Envelope, Origin};
-use chat::config::Auth;
-use chat::conformance::MemorySearch;
-use chat::error::{Error, Result};
-use chat::model::{ChatKey, Content, GapCause, Number, Scope, State, Token, Uid};
-use chat::ops::persist::{self, CommandResult};
-use chat::ops::{Credential, NewMessage, Ops, Ports};
-use chat::ports::{ApplicationRecord, ApplicationRecords, Numbers, Publisher, Slot};
 use http::Method;
+use model::command::{Command, CreateChat, DeleteChat, Envelope, Origin};
+use model::error::{Error, Result};
+use model::{ChatKey, Content, GapCause, Number, Scope, State, Token, Uid};
+use ops::persist::{self, CommandResult};
+use ops::{Credential, NewMessage, Ops};
+use ports::{ApplicationRecord, ApplicationRecords, Numbers, Ports, Publisher, Slot};
+use process::settings::Auth;
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testkit::memory_search::MemorySearch;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -158,7 +158,7 @@ impl FailingSystem {
             fingerprint: None,
             name: None,
             metadata: None,
-            accepted_at: chat::clock::now(),
+            accepted_at: model::clock::now(),
         };
         self.store_command(Command::CreateChat(create)).await;
     }
@@ -297,7 +297,7 @@ async fn a_chat_refuses_messages_after_a_deletion_whose_outcome_was_unknown() {
     let delete = DeleteChat {
         key: system.chat,
         rev,
-        accepted_at: chat::clock::now(),
+        accepted_at: model::clock::now(),
         if_match: None,
     };
     system.store_command(Command::DeleteChat(delete)).await;

@@ -2,8 +2,8 @@
 
 use crate::contract::DOCUMENT;
 use crate::system::{ADMIN_KEY, Response, System, eventually, with_keys};
-use chat::clock;
 use http::Method;
+use model::clock;
 use serde_json::{Value, json};
 
 /// Returns a system, the path of an application in it, and the application's first key.

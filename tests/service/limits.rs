@@ -1,9 +1,9 @@
-//! Rate limits over HTTP. Their arithmetic is tested in `chat/src/ops/limits.rs`.
+//! Rate limits over HTTP. Their arithmetic is tested in `crates/model/src/rates.rs`.
 
 use crate::system::{ADMIN_KEY, Response, System, with_keys, without_keys};
 use api::ApiSettings;
-use chat::ops::limits::Rates;
 use http::Method;
+use model::rates::Rates;
 use serde_json::json;
 
 async fn start_system_with_limits(rates: &str, trusted_proxies: u8) -> System {

@@ -156,7 +156,7 @@ async fn a_request_whose_client_disconnects_is_logged_and_counted_with_status_49
     assert_eq!(access[0]["status"], 499);
     let route = "/applications/{token}/chats/{chat_number}/messages";
     let counted = format!("{{method=\"POST\",route=\"{route}\",status=\"499\"}}");
-    assert!(chat::metrics::render().contains(&counted));
+    assert!(telemetry::metrics::render().contains(&counted));
 }
 
 #[tokio::test]
@@ -172,7 +172,7 @@ async fn the_log_says_which_application_has_exceeded_which_quota() {
         .post(&format!("{chat}/messages"), json!({ "content": "x" }))
         .await;
     refused.expect_problem(403, "quota-exceeded");
-    let (refused, access) = (lines.of("chat::ops::quota"), lines.of("chat::access"));
+    let (refused, access) = (lines.of("ops::quota"), lines.of("chat::access"));
     let [refused] = &refused[..] else {
         panic!("expected one line, got {refused:?}");
     };

@@ -398,7 +398,7 @@ async fn a_time_slightly_ahead_of_the_server_becomes_the_current_time() {
     let system = start_system().await;
     let messages = format!("{}/messages", system.create_chat().await);
     let body = |minutes: i64| {
-        let created_at = chat::clock::now().plus(minutes * 60_000).to_rfc3339();
+        let created_at = model::clock::now().plus(minutes * 60_000).to_rfc3339();
         json!({ "content": "x", "created_at": created_at })
     };
     let send = |body: &Value| {

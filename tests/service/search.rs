@@ -1,4 +1,4 @@
-//! Search over HTTP. How words match is tested in `chat/src/ops/search`.
+//! Search over HTTP. How words match is tested in `crates/model/src/search`.
 
 use crate::system::{eventually, start_system};
 use http::Method;

@@ -104,7 +104,7 @@ async fn a_damaged_message_is_left_out_of_lists_and_searches_and_affects_no_othe
             .await
             .ends_with("/7")
     );
-    assert!(chat::metrics::render().contains("\nchat_damaged_rows_total "));
+    assert!(telemetry::metrics::render().contains("\nchat_damaged_rows_total "));
 }
 
 #[tokio::test]

@@ -2,16 +2,16 @@
 //! document.
 
 use crate::contract;
+use adapters::memory::limiter::MemoryLimiter;
+use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use api::ApiSettings;
 use axum::Router;
 use axum::body::Body;
-use chat::adapters::memory_limiter::MemoryLimiter;
-use chat::backends::{Embedded, EmbeddedSettings, open_embedded};
-use chat::config::Auth;
-use chat::ops::limits::Rates;
-use chat::ops::user_tokens::SigningKeys;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use http_body_util::BodyExt;
+use model::rates::Rates;
+use model::user_tokens::SigningKeys;
+use process::settings::Auth;
 use serde_json::{Value, json};
 use sqlx::{AnyConnection, Connection, Executor};
 use std::sync::Arc;
@@ -69,13 +69,13 @@ impl System {
         let embedded = open_embedded(&backends).await.unwrap();
         let running = worker::start(
             &embedded.worker_ports,
-            &embedded.dirty,
+            embedded.take_overflow(),
             Duration::from_millis(100),
         )
         .await
         .unwrap();
         let router = api::router(
-            embedded.ops.clone(),
+            ops::Ops::new(embedded.ports.clone()),
             Arc::new(MemoryLimiter::default()),
             settings,
         );

@@ -4,9 +4,9 @@ use crate::contract::DOCUMENT;
 use crate::events::EventStream;
 use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys, without_keys};
 use api::ApiSettings;
-use chat::model::Millis;
-use chat::ops::limits::Rates;
 use http::Method;
+use model::Millis;
+use model::rates::Rates;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -268,7 +268,7 @@ async fn a_token_is_valid_for_one_application_also_without_keys() {
         format!("{application}/events"),
         application.rsplit('/').next().unwrap(),
     );
-    let user = chat::model::User::parse("ada").unwrap();
+    let user = model::User::parse("ada").unwrap();
     let expired = without_keys()
         .signing_keys
         .issue(token, &user, None, Millis::new(0));

@@ -2,8 +2,8 @@
 
 use crate::eventually::eventually;
 use crate::process::Process;
+use crate::skip::require_programs;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use chat::conformance::skip::require_programs;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};

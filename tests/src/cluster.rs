@@ -135,7 +135,7 @@ impl Cluster {
                 // Access log lines would be most of what a test under load writes to the disk.
                 (
                     "CHAT_LOG",
-                    "info,chat::access=off,chat::adapters::rabbitmq::consumer=debug",
+                    "info,chat::access=off,adapters::rabbitmq::consumer=debug",
                 ),
                 ("CHAT_LOG_FORMAT", "json"),
             ])

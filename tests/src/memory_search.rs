@@ -1,12 +1,12 @@
 //! A search index in memory that reads every document for every query: the rules of `ops::search` without
 //! any optimisation. The faster engines have to return the same results.
 
-use crate::error::Result;
-use crate::model::{ChatKey, MessageKey, TenantId, Uid};
-use crate::ports::{
+use async_trait::async_trait;
+use model::error::Result;
+use model::{ChatKey, MessageKey, TenantId, Uid};
+use ports::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, Position, Search, SearchRequest, Sort,
 };
-use async_trait::async_trait;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -3,7 +3,8 @@
 //! `tests/scripts/offline/serve` starts it. Its ports stay reserved while it is down.
 
 use super::skip::require_success;
-use super::{OFFLINE, servers};
+use crate::servers;
+use crate::skip::OFFLINE;
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 

@@ -8,6 +8,9 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
+/// The scripts that install programs and start servers without Docker.
+pub(crate) const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/offline");
+
 /// Records that this test is skipped; the caller then returns. `need` completes the sentence "3 tests need", and
 /// `why` has the details.
 #[expect(
@@ -40,7 +43,7 @@ pub fn skip(need: &str, why: &str) {
 pub fn require_programs(programs: &[&str]) -> bool {
     let commands = programs.iter().filter_map(|pair| pair.split(':').next());
     let need = commands.collect::<Vec<_>>().join(" and ");
-    let mut install = Command::new(format!("{}/install-missing", super::OFFLINE));
+    let mut install = Command::new(format!("{OFFLINE}/install-missing"));
     require_success(&need, install.args(programs))
 }
 

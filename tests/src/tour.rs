@@ -1,7 +1,7 @@
 //! Runs the README's tour as it is written, except for the address, the key, and that it waits for the index until the
 //! message is found instead of for a fixed time.
 
-use chat::conformance::skip::require_programs;
+use crate::skip::require_programs;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Output};

@@ -1,7 +1,7 @@
 //! Collects deliveries into batches: those that are waiting, and those that are expected soon.
 
-use chat::ports::{Deliveries, Delivery};
 use futures::FutureExt;
+use ports::{Deliveries, Delivery};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -90,10 +90,11 @@ fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mu
 mod tests {
     use super::*;
     use async_trait::async_trait;
-    use chat::command::{Command, Envelope, IndexRows, Origin, VERSION};
-    use chat::error::{Error, Result};
-    use chat::model::Millis;
-    use chat::ports::{DeadLetterReason, Settle};
+    use model::Millis;
+    use model::command::DeadLetterReason;
+    use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
+    use model::error::{Error, Result};
+    use ports::Settle;
     use tokio::sync::mpsc;
 
     const LIMITS: BatchLimits = BatchLimits {

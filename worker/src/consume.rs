@@ -1,4 +1,4 @@
-//! Consumes one queue: collects deliveries into a batch, processes it with `chat::ops`, and settles each
+//! Consumes one queue: collects deliveries into a batch, processes it with `ops`, and settles each
 //! delivery.
 //!
 //! A delivery is acknowledged only after its effect is committed and its index command is confirmed (I10,
@@ -6,22 +6,19 @@
 
 use crate::batch::{self, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
-use chat::backends::WorkerPorts;
-use chat::clock;
-use chat::command::{Command, Envelope, IndexRows, Origin, Queue, VERSION};
-use chat::error::Error;
-use chat::metrics;
-use chat::model::{MessageKey, Millis};
-use chat::ops::index;
-use chat::ops::persist::{self, CommandResult};
-use chat::ports::{DeadLetterReason, Delivery};
-use chat::rows::CommandOutcome;
-use chat::traces;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, Queue, VERSION};
+use model::error::Error;
+use model::rows::CommandOutcome;
+use model::{MessageKey, Millis, clock};
+use ops::index;
+use ops::persist::{self, CommandResult};
+use ports::{Delivery, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use telemetry::{metrics, traces};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -182,7 +179,7 @@ async fn process_batch(
                 commands.push(command);
                 to_store.push(delivery);
             }
-            Err(chat::command::DecodeError::Newer(version)) => {
+            Err(model::command::DecodeError::Newer(version)) => {
                 tracing::warn!(
                     queue = queue.name(),
                     version,
@@ -226,8 +223,8 @@ async fn process_batch(
 }
 
 /// Moves the command out of the delivery, which is then needed only for its settlement.
-fn take_command(delivery: &mut Delivery) -> Result<Command, chat::command::DecodeError> {
-    let taken = Err(chat::command::DecodeError::Malformed(
+fn take_command(delivery: &mut Delivery) -> Result<Command, model::command::DecodeError> {
+    let taken = Err(model::command::DecodeError::Malformed(
         "taken already".into(),
     ));
     std::mem::replace(&mut delivery.envelope, taken).map(|envelope| envelope.command)

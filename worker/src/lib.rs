@@ -1,7 +1,7 @@
 //! Consumes queued commands and writes them to the store and the search index, and sends changes to webhooks.
 //!
 //! A role determines which queues a worker consumes, but every worker can process every command. `batch`
-//! collects deliveries into batches, `consume` processes them with `chat::ops` and settles each delivery, and
+//! collects deliveries into batches, `consume` processes them with `ops` and settles each delivery, and
 //! `upkeep` contains periodic tasks. `webhooks` needs no queue: it looks for webhooks that are due.
 
 pub mod batch;

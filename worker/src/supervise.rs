@@ -1,7 +1,7 @@
 //! Restarts tasks that panic, so that one command that triggers a bug does not stop the processing of all
 //! others.
 
-use chat::error::Error;
+use model::error::Error;
 use std::future::Future;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;

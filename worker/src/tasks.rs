@@ -4,13 +4,11 @@ use crate::batch::BatchLimits;
 use crate::consume::consume;
 use crate::supervise::supervise;
 use crate::upkeep;
-use chat::adapters::memory_queue::DirtyKeys;
-use chat::backends::WorkerPorts;
-use chat::clock;
-use chat::command::Queue;
-use chat::error::Error;
-use chat::ops::gaps;
-use std::sync::Arc;
+use model::clock;
+use model::command::Queue;
+use model::error::Error;
+use ops::gaps;
+use ports::WorkerPorts;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -56,11 +54,12 @@ pub struct WorkerTasks {
 
 /// Starts all tasks of a process that has the store for itself: consuming, folding, purging, indexing and
 /// comparing. Before that, it records the numbers that a crash left unused as gaps, so it must be called
-/// before the first request is accepted. `dirty` contains the keys of rows that are not indexed yet. Counts are folded
+/// before the first request is accepted. `take_overflow` says whether the queue for indexing has dropped rows since
+/// its last call. Counts are folded
 /// and deleted data is purged every `fold_interval`.
 pub async fn start(
     ports: &WorkerPorts,
-    dirty: &Arc<DirtyKeys>,
+    take_overflow: impl Fn() -> bool + Clone + Send + Sync + 'static,
     fold_interval: Duration,
 ) -> Result<WorkerTasks, Error> {
     let explained = gaps::explain_all_at_start(&*ports.upkeep, clock::now()).await?;
@@ -73,7 +72,6 @@ pub async fn start(
     let (stop, stop_indexing) = (CancellationToken::new(), CancellationToken::new());
     let storing = [Queue::Chats, Queue::Messages]
         .map(|queue| spawn_consumer(ports, queue, STORE_BATCH, &stop));
-    let dirty = dirty.clone();
     let background = vec![
         spawn_task("fold_and_purge", ports, &stop, move |ports, stop| {
             upkeep::fold_and_purge(ports, fold_interval, stop)
@@ -87,7 +85,7 @@ pub async fn start(
         ),
         spawn_task("audit_counts", ports, &stop, upkeep::audit_counts),
         spawn_task("compare_index", ports, &stop, move |ports, stop| {
-            upkeep::compare_index(ports, dirty.clone(), stop)
+            upkeep::compare_index(ports, take_overflow.clone(), stop)
         }),
     ];
     let indexing = spawn_consumer(ports, Queue::Indexing, INDEX_BATCH, &stop_indexing);

@@ -1,12 +1,10 @@
 //! Periodic tasks of a single process: folding counts, purging, explaining gaps, auditing counts and
 //! comparing the index. On a cluster, commands of `chat-worker` do this instead.
 
-use chat::adapters::memory_queue::DirtyKeys;
-use chat::backends::WorkerPorts;
-use chat::clock;
-use chat::error::Error;
-use chat::ops::{counts, gaps, index, live};
-use std::sync::Arc;
+use model::clock;
+use model::error::Error;
+use ops::{counts, gaps, index, live};
+use ports::WorkerPorts;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -68,11 +66,11 @@ async fn repeat<T, F>(
     }
 }
 
-/// Compares the index with the store at the start, and again whenever `dirty` was full and dropped its
-/// keys.
+/// Compares the index with the store at the start, and again whenever the queue for indexing was
+/// full and dropped rows.
 pub(crate) async fn compare_index(
     ports: WorkerPorts,
-    dirty: Arc<DirtyKeys>,
+    take_overflow: impl Fn() -> bool,
     stop: CancellationToken,
 ) {
     let mut due = true;
@@ -105,7 +103,7 @@ pub(crate) async fn compare_index(
         if stopped_within(&stop, Duration::from_secs(1)).await {
             return;
         }
-        due |= dirty.take_overflow();
+        due |= take_overflow();
     }
 }
 

@@ -1,6 +1,6 @@
 //! Sends changes to webhooks. Any number of processes can do this: each webhook is leased for one request at a time.
 
-use chat::ops::webhooks::{Sent, WebhookSender};
+use ops::webhooks::{Sent, WebhookSender};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -54,7 +54,7 @@ fn pause_after(sent: Sent) -> Duration {
 }
 
 /// What the next request that ends has achieved. `None`: there is none.
-async fn next(requests: &mut JoinSet<chat::error::Result<Sent>>) -> Option<Sent> {
+async fn next(requests: &mut JoinSet<model::error::Result<Sent>>) -> Option<Sent> {
     let error = match requests.join_next().await? {
         Ok(Ok(sent)) => return Some(sent),
         Ok(Err(error)) => error.to_string(),

@@ -268,9 +268,9 @@ fn unsupported(detail: &str) -> HttpProblem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::model::{Content, Name};
-    use chat::ops::{ChatEdit, NewChat, NewMessage};
     use futures::stream;
+    use model::{Content, Name};
+    use ops::{ChatEdit, NewChat, NewMessage};
     use std::convert::Infallible;
 
     /// The content of a chunk. The counter knows how many of them exist.

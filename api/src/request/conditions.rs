@@ -9,12 +9,12 @@ use super::refuse_header;
 use crate::error::HttpProblem;
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
-use chat::command::Origin;
-use chat::error::Error;
-use chat::model::{self, FieldRevs, IfMatch, Rev};
-use chat::ops::{ChangeOptions, MaybeStored};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use model::command::Origin;
+use model::error::Error;
+use model::{FieldRevs, IfMatch, Rev};
+use ops::{ChangeOptions, MaybeStored};
 use std::convert::Infallible;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //! suggested fix.
 
 use crate::error::{FieldError, HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
-use chat::model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
+use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -455,7 +455,7 @@ pub(crate) fn json_type(value: &RawValue) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::ops::MessageEdit;
+    use ops::MessageEdit;
 
     #[test]
     fn the_schema_describes_the_fields_that_are_parsed() {

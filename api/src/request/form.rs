@@ -2,8 +2,8 @@
 
 use crate::error::{FieldError, HttpProblem};
 use crate::problem_type::ProblemType;
-use chat::model::InvalidValue;
 use http::{HeaderMap, header};
+use model::InvalidValue;
 use multer::Multipart;
 use percent_encoding::percent_decode_str;
 use std::convert::Infallible;

@@ -4,8 +4,8 @@
 use super::refuse_header;
 use crate::error::HttpProblem;
 use axum::extract::FromRequestParts;
-use chat::model::IdempotencyKey;
 use http::request::Parts;
+use model::IdempotencyKey;
 
 /// The `Idempotency-Key` header.
 pub(crate) struct Idempotency(pub(crate) Option<IdempotencyKey>);

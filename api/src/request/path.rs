@@ -3,8 +3,8 @@
 use super::fields::parse_whole_number;
 use crate::error::{FieldError, HttpProblem};
 use axum::extract::{FromRequestParts, RawPathParams};
-use chat::model::{InvalidValue, Number, User};
 use http::request::Parts;
+use model::{InvalidValue, Number, User};
 
 pub(crate) const TOKEN: &str = "token";
 pub(crate) const CHAT: &str = "chat_number";

@@ -2,10 +2,10 @@
 
 use axum::extract::FromRequestParts;
 use axum::response::Response;
-use chat::error::Result as ChatResult;
-use chat::ops::MaybeStored;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
+use model::error::Result as ChatResult;
+use ops::MaybeStored;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::Instant;

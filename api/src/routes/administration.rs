@@ -15,10 +15,10 @@ use crate::responses::{List, list_response};
 use crate::state::ApiState;
 use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
-use chat::model::{AppId, ChatKey, InvalidValue, MessageKey, Number};
-use chat::ops::{Credential, NewMessage};
 use http::Uri;
 use http::request::Parts;
+use model::{AppId, ChatKey, InvalidValue, MessageKey, Number};
+use ops::{Credential, NewMessage};
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
@@ -218,7 +218,7 @@ fn invalid_cursor() -> InvalidValue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::conformance::mutated;
+    use model::testing::mutated;
     use proptest::prelude::*;
 
     #[test]

@@ -15,9 +15,9 @@ use crate::responses::{List, ProcessingStatus, json, set_location, set_next_link
 use crate::state::ApiState;
 use axum::extract::{RawPathParams, State};
 use axum::response::{IntoResponse, Response};
-use chat::model::{Access, InvalidValue, Millis, Name, Quota, Token};
-use chat::ports::ApplicationsStart;
 use http::{StatusCode, Uri};
+use model::{Access, InvalidValue, Millis, Name, Quota, Token};
+use ports::ApplicationsStart;
 use secrecy::ExposeSecret;
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;

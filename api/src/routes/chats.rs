@@ -16,9 +16,8 @@ use crate::responses::{
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
-use chat::model;
-use chat::ops::{ChatEdit, MaybeStored, NewChat};
 use http::StatusCode;
+use ops::{ChatEdit, MaybeStored, NewChat};
 use std::sync::Arc;
 use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;

@@ -14,13 +14,13 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use chat::error::Error;
-use chat::model::{
-    ChangeKind, ChangedObject, DeletedObject, EventId, InvalidValue, Number, Signal, SignalKind,
-};
-use chat::ops::live::{self, Listener, Next};
 use futures::stream;
 use http::{HeaderMap, HeaderName, StatusCode, header};
+use model::error::Error;
+use model::{
+    ChangeKind, ChangedObject, DeletedObject, EventId, InvalidValue, Number, Signal, SignalKind,
+};
+use ops::live::{self, Listener, Next};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::convert::Infallible;

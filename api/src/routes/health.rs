@@ -9,8 +9,8 @@ use axum::extract::{RawQuery, State};
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use chat::ops::health::{Health, ready};
 use http::{HeaderValue, StatusCode, header};
+use ports::health::{ComponentHealth, Health, ready};
 use std::fmt::Write;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -42,7 +42,7 @@ pub fn admin_router(health: Health) -> Router {
 /// Responds with 503 while a component that this program requires is not ready. With `?verbose`, adds a line for each
 /// component.
 async fn readiness(State(health): State<Health>, RawQuery(query): RawQuery) -> Response {
-    let components = health.components().await;
+    let components = probe(&health).await;
     let ready = ready(&components);
     let mut text = String::new();
     if query.is_some_and(|query| {
@@ -78,13 +78,13 @@ async fn readiness(State(health): State<Health>, RawQuery(query): RawQuery) -> R
 
 async fn metrics(State(health): State<Health>) -> Response {
     // Probing the components updates the metrics of their readiness.
-    health.components().await;
+    probe(&health).await;
     (
         [(
             header::CONTENT_TYPE,
             "text/plain; version=0.0.4; charset=utf-8",
         )],
-        chat::metrics::render(),
+        telemetry::metrics::render(),
     )
         .into_response()
 }
@@ -95,7 +95,7 @@ async fn as_problem(mut response: Response) -> Response {
     if !failed || response.headers().contains_key(header::CONTENT_TYPE) {
         return response;
     }
-    let request_id = u128::from_be_bytes(chat::clock::random_bytes());
+    let request_id = u128::from_be_bytes(model::clock::random_bytes());
     let request_id = format!("{request_id:032x}");
     let problem = response.extensions_mut().remove::<HttpProblem>();
     let problem = problem.unwrap_or_else(|| HttpProblem::from_status(response.status()));
@@ -108,4 +108,13 @@ async fn as_problem(mut response: Response) -> Response {
         HeaderValue::from_str(&request_id).expect("digits are ASCII"),
     );
     problem
+}
+
+/// Probes all components, and records their readiness as a metric.
+async fn probe(health: &Health) -> Vec<ComponentHealth> {
+    let components = health.components().await;
+    for component in &components {
+        telemetry::metrics::component_ready(component.name, component.ok);
+    }
+    components
 }

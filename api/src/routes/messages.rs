@@ -18,10 +18,10 @@ use crate::responses::{
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
-use chat::model::{self, Content, InvalidValue, Number, TenantId};
-use chat::ops::{self, MaybeStored, MessageEdit, NewMessage};
-use chat::ports::Window;
 use http::StatusCode;
+use model::{Content, InvalidValue, Number, TenantId};
+use ops::{MaybeStored, MessageEdit, NewMessage};
+use ports::Window;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;

@@ -149,7 +149,7 @@ fn is_empty(value: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::model::{Metadata, Name};
+    use model::{Metadata, Name};
 
     #[test]
     fn metadata_and_names_fit_the_limits_of_the_server() {

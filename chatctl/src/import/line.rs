@@ -170,7 +170,7 @@ pub(super) fn without_line_number(error: &serde_json::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::conformance::mutated;
+    use model::testing::mutated;
     use proptest::prelude::*;
 
     fn refusal(text: &str) -> String {

@@ -175,7 +175,7 @@ fn split(text: &str, longest: usize) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chat::model::Content;
+    use model::Content;
 
     #[test]
     fn a_long_text_is_split_after_white_space() {

@@ -17,7 +17,7 @@ const MAX_REQUESTS: usize = 128;
 const MAX_BYTES: usize = 64 * 1024;
 
 /// Processes requests in batches. Clones share the batches.
-pub(super) struct Batcher<Q, R>(Arc<Shared<Q, R>>);
+pub(crate) struct Batcher<Q, R>(Arc<Shared<Q, R>>);
 
 struct Shared<Q, R> {
     process: Box<dyn Fn(Vec<Q>) -> BoxFuture<'static, Vec<R>> + Send + Sync>,
@@ -45,7 +45,7 @@ impl<Q, R> Clone for Batcher<Q, R> {
 
 impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
     /// `process` receives one or more requests and returns a result for each, in their order.
-    pub(super) fn new<F>(process: impl Fn(Vec<Q>) -> F + Send + Sync + 'static) -> Self
+    pub(crate) fn new<F>(process: impl Fn(Vec<Q>) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Vec<R>> + Send + 'static,
     {
@@ -61,7 +61,7 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
 
     /// Adds a request of this size to the next batch and returns its result. A request whose future is dropped before
     /// its batch starts is left out; after that, it is processed all the same. `None` if `process` panicked.
-    pub(super) async fn submit(&self, request: Q, bytes: usize) -> Option<R> {
+    pub(crate) async fn submit(&self, request: Q, bytes: usize) -> Option<R> {
         let (reply, result) = oneshot::channel();
         if self.0.add(Waiting {
             request,
@@ -149,7 +149,7 @@ impl<Q, R> Queue<Q, R> {
 /// The distinct requests in order of arrival, each with its number of occurrences, and for each request the index of
 /// its distinct one.
 #[cfg(feature = "cluster")]
-pub(super) fn group<Q: Clone + Eq + std::hash::Hash>(
+pub(crate) fn group<Q: Clone + Eq + std::hash::Hash>(
     requests: Vec<Q>,
 ) -> (Vec<(Q, usize)>, Vec<usize>) {
     let mut distinct = Vec::new();

@@ -3,17 +3,15 @@
 //! Opening does not wait for any server, so programs and servers may start in any order. `health_of_api`
 //! and `health_of_worker` report which servers respond.
 
-use super::WorkerPorts;
-use crate::adapters::elasticsearch::ElasticIndex;
-use crate::adapters::memory_limiter::MemoryLimiter;
-use crate::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use crate::adapters::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
-use crate::adapters::sql::{MysqlSettings, SqlNumbers, SqlStore, open_mysql};
-use crate::config::{Numbering, Servers};
-use crate::error::Result;
-use crate::ops::health::{Health, Probe, Required};
-use crate::ops::{Ops, Ports};
-use crate::ports::{ApplicationRecords, Limiter, Numbers, Publisher, Search};
+use crate::elasticsearch::ElasticIndex;
+use crate::memory::limiter::MemoryLimiter;
+use crate::rabbitmq::{RabbitQueue, RabbitSettings};
+use crate::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
+use crate::sql::{MysqlSettings, SqlNumbers, SqlStore, open_mysql};
+use model::endpoint::{Numbering, Servers};
+use model::error::Result;
+use ports::health::{Health, Probe, Required};
+use ports::{ApplicationRecords, Limiter, Numbers, Ports, Publisher, Search, WorkerPorts};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +36,7 @@ pub struct ClusterSettings {
 /// One process's connections to all servers. Cheap to clone.
 #[derive(Clone)]
 pub struct Cluster {
-    pub ops: Ops,
+    pub ports: Ports,
     pub worker_ports: WorkerPorts,
     pub limiter: Arc<dyn Limiter>,
     pub store: SqlStore,
@@ -81,7 +79,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
     };
     let queue_port = Arc::new(queue.clone());
     let search = Arc::new(index.clone());
-    let ops = Ops::new(Ports {
+    let ports = Ports {
         applications: store_port.clone(),
         application_records: records,
         members: store_port.clone(),
@@ -94,7 +92,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         change_log: store_port.clone(),
         notifier: queue_port.clone(),
         webhooks: store_port.clone(),
-    });
+    };
     let worker_ports = WorkerPorts {
         writer: store_port.clone(),
         upkeep: store_port.clone(),
@@ -106,7 +104,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         notifier: queue_port,
     };
     Ok(Cluster {
-        ops,
+        ports,
         worker_ports,
         limiter,
         store,

@@ -19,16 +19,14 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
-use crate::model::{ChatKey, InvalidValue, MessageKey, Millis, Uid};
-use crate::ports::{
-    Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, Search, SearchRequest,
-};
 use alias::{Alias, WriteOutcome};
 use async_trait::async_trait;
 use indices::{IndexState, Indices};
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
+use model::{ChatKey, InvalidValue, MessageKey, Millis, Uid};
 use names::Names;
+use ports::{Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, Search, SearchRequest};
 use server::Server;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -83,7 +81,6 @@ impl ElasticIndex {
     }
 
     /// Shortens the interval for tests. All writers of an index must use the same one.
-    #[cfg(feature = "conformance")]
     pub fn with_check_interval(self, check_interval: Duration) -> Self {
         Self {
             check_interval,

@@ -1,16 +1,14 @@
 //! Opens the ports for a single process on one directory: SQLite, a queue in memory, and a tantivy index.
 
-use super::WorkerPorts;
-use crate::adapters::memory_applications::MemoryApplications;
-use crate::adapters::memory_limiter::MemoryLimiter;
-use crate::adapters::memory_notifier::MemoryNotifier;
-use crate::adapters::memory_numbers::MemoryNumbers;
-use crate::adapters::memory_queue::{DirtyKeys, MemoryQueue};
-use crate::adapters::sql::{self, SqlStore};
-use crate::adapters::tantivy::TantivyIndex;
-use crate::error::Result;
-use crate::ops::{Ops, Ports};
-use crate::ports::{Limiter, Numbers, Search};
+use crate::memory::applications::MemoryApplications;
+use crate::memory::limiter::MemoryLimiter;
+use crate::memory::notifier::MemoryNotifier;
+use crate::memory::numbers::MemoryNumbers;
+use crate::memory::queue::{DirtyKeys, MemoryQueue};
+use crate::sql::{self, SqlStore};
+use crate::tantivy::TantivyIndex;
+use model::error::Result;
+use ports::{Limiter, Numbers, Ports, Search, WorkerPorts};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -28,7 +26,7 @@ pub struct EmbeddedSettings {
 /// The ports of a single process on one directory.
 #[derive(Clone)]
 pub struct Embedded {
-    pub ops: Ops,
+    pub ports: Ports,
     pub worker_ports: WorkerPorts,
     /// Rows waiting for the index.
     pub dirty: Arc<DirtyKeys>,
@@ -54,7 +52,7 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
     let numbers: Arc<dyn Numbers> = Arc::new(MemoryNumbers::new(store_port.clone(), *number_block));
     let queue = Arc::new(queue);
     let notifier = Arc::new(MemoryNotifier::default());
-    let ops = Ops::new(Ports {
+    let ports = Ports {
         applications: store_port.clone(),
         application_records: Arc::new(MemoryApplications::new(store_port.clone())),
         members: store_port.clone(),
@@ -67,7 +65,7 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
         change_log: store_port.clone(),
         notifier: notifier.clone(),
         webhooks: store_port.clone(),
-    });
+    };
     let worker_ports = WorkerPorts {
         writer: store_port.clone(),
         upkeep: store_port.clone(),
@@ -79,7 +77,7 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
         notifier,
     };
     Ok(Embedded {
-        ops,
+        ports,
         worker_ports,
         dirty,
         limiter: Arc::new(MemoryLimiter::default()),
@@ -88,6 +86,12 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
 }
 
 impl Embedded {
+    /// A function that says whether the queue for indexing has dropped rows since its last call.
+    pub fn take_overflow(&self) -> impl Fn() -> bool + Clone + use<> {
+        let dirty = self.dirty.clone();
+        move || dirty.take_overflow()
+    }
+
     /// Returns unused numbers and closes the database. No other work may be in progress.
     pub async fn close(&self) -> Result<()> {
         let closed = self.worker_ports.numbers.close().await;
@@ -96,13 +100,12 @@ impl Embedded {
     }
 
     /// Limits the size of the database to `pages`.
-    #[cfg(feature = "conformance")]
     pub async fn set_max_pages(&self, pages: u32) -> Result<()> {
         self.store.set_max_pages(pages).await
     }
 }
 
-/// An online copy of the database in `data_dir`; see `adapters::sql::backup`.
+/// An online copy of the database in `data_dir`; see `sql::backup`.
 pub async fn backup(data_dir: &Path, target: &Path) -> Result<()> {
     sql::backup(&database_file(data_dir), target).await
 }

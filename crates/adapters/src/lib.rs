@@ -1,24 +1,26 @@
-//! Implementations of the ports. `backends` selects the ones that a program uses.
+//! Implementations of the ports. `open_cluster` selects those on MySQL, Redis, RabbitMQ and
+//! Elasticsearch (feature `cluster`), `open_embedded` those of a single process (feature `embedded`).
 
 mod batcher;
 #[cfg(feature = "cluster")]
+mod cluster;
+#[cfg(feature = "cluster")]
 pub mod elasticsearch;
-pub mod endpoint;
-#[cfg(any(feature = "cluster", feature = "embedded", feature = "otlp"))]
-pub(crate) mod http_client;
-pub mod memory_applications;
-pub mod memory_limiter;
-pub mod memory_notifier;
-pub mod memory_numbers;
-pub mod memory_queue;
+#[cfg(feature = "embedded")]
+mod embedded;
+mod http_client;
+pub mod memory;
 #[cfg(feature = "cluster")]
 pub mod rabbitmq;
 #[cfg(feature = "cluster")]
 pub mod redis;
 mod reserver;
-#[cfg(any(feature = "cluster", feature = "embedded"))]
 pub mod sql;
 #[cfg(feature = "embedded")]
 pub mod tantivy;
-#[cfg(any(feature = "cluster", feature = "embedded"))]
 pub mod webhook_client;
+
+#[cfg(feature = "cluster")]
+pub use cluster::{Cluster, ClusterSettings, mysql_settings, open_cluster};
+#[cfg(feature = "embedded")]
+pub use embedded::{Embedded, EmbeddedSettings, backup, database_file, open_embedded};

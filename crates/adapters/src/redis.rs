@@ -14,10 +14,10 @@ pub use applications::CachedApplications;
 pub use limiter::RedisLimiter;
 pub use numbers::RedisNumbers;
 
-use super::endpoint::Endpoint;
-use crate::error::{Error, Result};
-use crate::model::{InvalidValue, Scope, Uid};
 use connection::Connection;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
+use model::{InvalidValue, Scope, Uid};
 use script::Script;
 use std::fmt::{self, Display};
 use std::sync::atomic::{AtomicBool, Ordering};

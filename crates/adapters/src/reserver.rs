@@ -1,22 +1,22 @@
 //! Reserves blocks of numbers for all callers. Requests that arrive during a transaction share the next one.
 
-use super::batcher::Batcher;
-use crate::error::{Error, Result};
-use crate::ops::retry::retry;
-use crate::ports::{Block, BlockRequest, Sequences};
+use crate::batcher::Batcher;
+use model::error::{Error, Result};
+use ports::retry::retry;
+use ports::{Block, BlockRequest, Sequences};
 use std::sync::Arc;
 
-pub(super) struct Reserver(Batcher<BlockRequest, Result<Block>>);
+pub(crate) struct Reserver(Batcher<BlockRequest, Result<Block>>);
 
 impl Reserver {
-    pub(super) fn new(sequences: Arc<dyn Sequences>) -> Self {
+    pub(crate) fn new(sequences: Arc<dyn Sequences>) -> Self {
         Self(Batcher::new(move |requests| {
             reserve_all(sequences.clone(), requests)
         }))
     }
 
     /// If the caller stops waiting, the block is a gap, which the next reservation marks.
-    pub(super) async fn reserve(&self, request: BlockRequest) -> Result<Block> {
+    pub(crate) async fn reserve(&self, request: BlockRequest) -> Result<Block> {
         let block = self.0.submit(request, 0).await;
         block.unwrap_or_else(|| Err(Error::internal("numbers could not be reserved")))
     }

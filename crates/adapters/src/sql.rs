@@ -44,11 +44,11 @@ pub use restore::RaisedSequences;
 #[cfg(feature = "embedded")]
 pub use sqlite::{backup, open_sqlite};
 
-use super::batcher::Batcher;
-use crate::error::{Error, Result};
-use crate::model::{AppId, Uid};
-use crate::ports::StoredRequest;
+use crate::batcher::Batcher;
 use dialect::Dialect;
+use model::error::{Error, Result};
+use model::{AppId, Uid};
+use ports::StoredRequest;
 use sqlx::any::AnyRow;
 use sqlx::{Any, AnyPool};
 use std::sync::Arc;

@@ -16,10 +16,10 @@ mod schema;
 mod typos;
 mod write;
 
-use crate::error::{Error, Result};
-use crate::model::{ChatKey, MessageKey, Uid};
-use crate::ports::{Digest, Hits, IndexEntry, IndexWrite, Search, SearchRequest};
 use async_trait::async_trait;
+use model::error::{Error, Result};
+use model::{ChatKey, MessageKey, Uid};
+use ports::{Digest, Hits, IndexEntry, IndexWrite, Search, SearchRequest};
 use schema::Fields;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -3,10 +3,10 @@
 //! The HTTP client gets its addresses from a resolver that leaves out the others. So the address that was checked is the one
 //! that it connects to, whatever the name resolves to a moment later. Each request has a connection of its own.
 
-use super::http_client::{self, causes};
-use crate::model::{AllowedAddresses, Network};
-use crate::ports::{WebhookClient, WebhookFailure, WebhookRequest};
+use crate::http_client::{self, causes};
 use async_trait::async_trait;
+use model::{AllowedAddresses, Network};
+use ports::{WebhookClient, WebhookFailure, WebhookRequest};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, ClientBuilder, Response, Url, redirect};

@@ -1,6 +1,6 @@
 //! Changes of chats and messages, and their places in the log of their application.
 
-use super::{AppId, Chat, Message, Millis, Number, Rev, Uid, User};
+use crate::{AppId, Chat, Message, Millis, Number, Rev, Uid, User};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! Reads the wall clock and draws random bits. Pure code does not call this module: it takes both as
 //! arguments.
 
-use crate::model::Millis;
+use crate::Millis;
 use rand::Rng;
 
 pub fn now() -> Millis {

@@ -4,7 +4,7 @@
 //! A command describes a request that was already accepted, so workers do not call the API.
 //! Only adapters whose queue is outside the process need `encode` and `decode`.
 
-use crate::model::{
+use crate::{
     AppId, Author, ChatKey, Content, Fingerprint, IfMatch, MessageKey, Metadata, Millis, Name,
     Number, Rev, Uid,
 };
@@ -278,17 +278,41 @@ pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
 mod double_option {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    pub(super) fn serialize<T: Serialize, S: Serializer>(
+    pub(crate) fn serialize<T: Serialize, S: Serializer>(
         value: &Option<Option<T>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
         value.as_ref().and_then(Option::as_ref).serialize(to)
     }
 
-    pub(super) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+    pub(crate) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<Option<Option<T>>, D::Error> {
         Option::deserialize(from).map(Some)
+    }
+}
+
+/// Why a command became a dead letter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeadLetterReason {
+    Decode,
+    /// The store refuses a value in the command.
+    Refused,
+    /// The store fails on the command, while it stores others.
+    Failed,
+    Collision,
+}
+
+impl DeadLetterReason {
+    pub const ALL: [Self; 4] = [Self::Decode, Self::Refused, Self::Failed, Self::Collision];
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Decode => "decode",
+            Self::Refused => "refused",
+            Self::Failed => "failed",
+            Self::Collision => "collision",
+        }
     }
 }
 

@@ -1,8 +1,33 @@
 //! The URL of a server with its credentials, and which certificates are trusted.
 
-use crate::model::InvalidValue;
+use crate::InvalidValue;
 use secrecy::{ExposeSecret, SecretString};
 use std::net::Ipv6Addr;
+
+/// The servers behind `chat-api` and `chat-worker`.
+#[derive(Clone, Debug)]
+pub struct Servers {
+    pub mysql: Endpoint,
+    pub rabbitmq: Endpoint,
+    pub rabbitmq_management: Option<Endpoint>,
+    /// Always set when `numbering` is `Redis`.
+    pub redis: Option<Endpoint>,
+    pub elasticsearch: Endpoint,
+    /// The collector of traces; `None` when nothing is traced.
+    pub otlp: Option<Endpoint>,
+    /// The prefix of all keys in Redis and of the names of search indices.
+    pub key_prefix: String,
+    pub numbering: Numbering,
+    /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file itself.
+    pub mysql_ca_file: Option<String>,
+}
+
+/// Where numbers are assigned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Numbering {
+    Redis,
+    Mysql,
+}
 
 /// How to connect to a server. The URL contains a password, so `Debug` hides it, and logs and errors contain only
 /// the address without credentials.
@@ -94,8 +119,6 @@ pub const CHECK_ADDRESS: &str = "check that the server runs and that the address
 pub const RUN_MIGRATE: &str = "run chat-worker migrate";
 /// The end of the error if the server has no database with this name.
 pub const CHECK_DATABASE: &str = "check the name of the database in the address";
-/// The end of the error if the tables are too new.
-pub const USE_LATER_RELEASE: &str = "use the release that migrated it, or a later one";
 
 /// Joins the values of `URL_PARTS` to a URL without a scheme: `//username:password@host:port/database`. `None` without a
 /// host.

@@ -1,10 +1,12 @@
-//! The error type of this crate, with one variant for each case that callers handle differently.
+//! The error type of all crates, with one variant for each case that callers handle differently.
 //!
 //! The `api` crate maps each variant to an HTTP status in one function. Workers use the variant to decide
 //! whether to retry a command or to make it a dead letter.
 
-use crate::adapters::endpoint::USE_LATER_RELEASE;
-use crate::model::{GapCause, Number, Uid};
+use crate::{GapCause, Number, Uid};
+
+/// The end of the error if the tables are too new.
+pub const USE_LATER_RELEASE: &str = "use the release that migrated it, or a later one";
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -158,7 +160,7 @@ impl Error {
         }
     }
 
-    pub fn invalid(field: &'static str, problem: crate::model::InvalidValue) -> Self {
+    pub fn invalid(field: &'static str, problem: crate::InvalidValue) -> Self {
         Self::Invalid {
             field,
             problem: problem.problem,

@@ -30,13 +30,14 @@ impl AppId {
     }
 }
 
-/// Proof that a caller may read and write one application. Only `ops::applications` creates it, after
-/// authentication, so a query that requires a `TenantId` cannot be called with an id from a request (I8).
+/// Proof that a caller may read and write one application. Only authentication creates it
+/// (`clippy.toml` forbids it elsewhere), so a query that requires a `TenantId` cannot be called with
+/// an id from a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TenantId(AppId);
 
 impl TenantId {
-    pub(crate) fn authenticated(app: AppId) -> Self {
+    pub fn authenticated(app: AppId) -> Self {
         Self(app)
     }
 

@@ -1,23 +1,38 @@
-//! ChatSystem's library: model, rules, ports and the adapters behind them.
+//! The types of the domain. Values are validated once, when a request is parsed.
 //!
-//! Dependencies point in one direction: a program calls `ops`, `ops` calls the traits in `ports`, and
-//! an adapter implements them with its driver. Without features this crate contains no driver.
-//! `embedded` adds SQLite and tantivy; `cluster` adds MySQL, Redis, RabbitMQ and Elasticsearch.
-//! `backends` selects the adapters.
+//! Code that receives a `Number`, a `Content` or a `Token` does not check it again. Only `clock`
+//! reads the clock or draws random bits; elsewhere time and randomness are arguments.
 
-pub mod adapters;
-pub mod backends;
+mod changes;
 pub mod clock;
 pub mod command;
-pub mod config;
-#[cfg(feature = "conformance")]
-pub mod conformance;
+pub mod endpoint;
 pub mod error;
-pub mod metrics;
-pub mod model;
-pub mod ops;
-pub mod ports;
+mod ids;
+mod metadata;
+mod network;
+mod objects;
+pub mod rates;
 pub mod rows;
-pub mod shutdown;
-pub mod telemetry;
-pub mod traces;
+pub mod search;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod text;
+pub mod user_tokens;
+mod webhooks;
+
+pub use changes::{
+    Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Signal, SignalKind,
+};
+pub use ids::{
+    AppId, ChatKey, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis, Number, Rev, Scope,
+    TenantId, Token, Uid,
+};
+pub use metadata::Metadata;
+pub use network::{AllowedAddresses, Network};
+pub use objects::{
+    Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
+    Page, Quota, State, Usage, text_bytes,
+};
+pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};
+pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};

@@ -1,6 +1,6 @@
 //! Metadata: a JSON object that clients attach to chats and messages. ChatSystem does not interpret it.
 
-use super::InvalidValue;
+use crate::InvalidValue;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 

@@ -1,28 +1,8 @@
-//! The types of the domain. Values are validated once, when a request is parsed.
-//!
-//! Code that receives a `Number`, a `Content` or a `Token` does not check it again.
-//! Nothing here reads the clock, the environment or the network; time and randomness are arguments. The
-//! JSON of the API is defined in the `api` crate.
+//! The objects that clients see: applications and their keys, chats, messages, members and gaps.
 
-mod changes;
-mod ids;
-mod metadata;
-mod network;
-mod text;
-mod webhooks;
-
-pub use changes::{
-    Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Signal, SignalKind,
-};
-pub use ids::{
-    AppId, ChatKey, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis, Number, Rev, Scope,
-    TenantId, Token, Uid,
-};
-pub use metadata::Metadata;
-pub use network::{AllowedAddresses, Network};
-pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};
-pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};
-
+use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
+use crate::metadata::Metadata;
+use crate::text::{Author, Content, Name, User};
 use serde::{Deserialize, Serialize};
 
 /// Whether a row is visible. `Deleted` is final.
@@ -84,6 +64,31 @@ impl Access {
         [Self::Read, Self::Write]
             .into_iter()
             .find(|access| access.as_str() == text)
+    }
+}
+
+/// A key of an application, without its secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyRecord {
+    pub id: KeyId,
+    /// SHA-256 of the whole key.
+    pub hash: [u8; 32],
+    pub access: Access,
+    pub created_at: Millis,
+    /// From this time on the key is refused.
+    pub expires_at: Option<Millis>,
+    pub revoked_at: Option<Millis>,
+}
+
+impl KeyRecord {
+    pub fn is_live(&self, now: Millis) -> bool {
+        self.revoked_at.is_none() && self.expires_at.is_none_or(|expires_at| now < expires_at)
+    }
+
+    /// Whether the key was revoked or expired before `time`.
+    pub fn ended_before(&self, time: Millis) -> bool {
+        let mut ends = [self.revoked_at, self.expires_at].into_iter().flatten();
+        ends.any(|end| end < time)
     }
 }
 

@@ -5,7 +5,7 @@
 //! will be empty again. A `Limiter` stores this number. Times are arguments, and all arithmetic is in whole
 //! microseconds, so that a script inside Redis computes the same.
 
-use crate::model::Millis;
+use crate::Millis;
 
 /// How fast a bucket drains and how much it holds: a rate, and a burst of twice that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -7,7 +7,7 @@
 //! An *alias* is a row for a second number of a message, assigned to a retried create. It has no uid and
 //! names the number under which the message is stored, in the same chat.
 
-use crate::model::{
+use crate::{
     AppId, Author, Change, ChatKey, Content, FieldRevs, Fingerprint, MessageKey, Metadata, Millis,
     Name, Number, Rev, State, Uid, text_bytes,
 };

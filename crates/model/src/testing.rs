@@ -1,5 +1,6 @@
-//! Generates input for tests of parsers: what another program might send that is broken, newer or hostile.
+//! Values for tests, and input for parsers that is broken, newer or hostile.
 
+use crate::{AppId, TenantId};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -27,6 +28,15 @@ const VALUES: [&str; 20] = [
     "\\ud800",
     "é😀\u{feff}",
 ];
+
+/// A tenant without authentication.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "programs are built without this module"
+)]
+pub fn tenant(app: AppId) -> TenantId {
+    TenantId::authenticated(app)
+}
 
 /// One of the examples after up to four changes, or any bytes. A change replaces the text between two
 /// delimiters, such as a number or the contents of a string.

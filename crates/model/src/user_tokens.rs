@@ -3,7 +3,7 @@
 //! Only this system issues and accepts them. So all have the same header, and the algorithm is never read from a token.
 
 use crate::error::{Error, InvalidUserToken, Result};
-use crate::model::{KeyId, Millis, User};
+use crate::{KeyId, Millis, User};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};

@@ -1,6 +1,6 @@
 //! Webhooks: the addresses to which the changes of an application are sent.
 
-use super::{AllowedAddresses, EventId, InvalidValue, Millis, Network, Uid};
+use crate::{AllowedAddresses, EventId, InvalidValue, Millis, Network, Uid};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::SecretString;

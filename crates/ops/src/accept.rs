@@ -3,16 +3,16 @@
 //! Each command is accepted in a task of its own, so that a client that disconnects cannot
 //! interrupt it halfway (W30).
 
-use super::Ops;
-use super::retry::retry_conflicts;
-use crate::clock;
-use crate::command::{Command, Envelope, Origin, VERSION};
-use crate::error::{Error, Result};
-use crate::model::{
-    Accepted, ChatKey, Fingerprint, IdempotencyKey, Number, Rev, Scope, State, TenantId, Uid, Usage,
-};
-use crate::ports::{IdempotencyClaim, Lookup, NumberGrant, Slot, StoredRequest};
+use crate::{MaybeStored, Ops};
 use hmac::{Hmac, KeyInit, Mac};
+use model::command::{Command, Envelope, Origin, VERSION};
+use model::error::{Error, Result};
+use model::{
+    Accepted, ChatKey, Fingerprint, IdempotencyKey, Number, Rev, Scope, State, TenantId, Uid,
+    Usage, clock,
+};
+use ports::retry::retry_conflicts;
+use ports::{IdempotencyClaim, Lookup, NumberGrant, Slot, StoredRequest};
 use sha2::Sha256;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,15 +22,15 @@ use std::time::Duration;
 const IN_FLIGHT_PAUSES_MS: [u64; 5] = [3, 6, 12, 24, 48];
 
 /// A request that needs a number.
-pub(super) struct NumberRequest {
-    pub(super) tenant: TenantId,
-    pub(super) scope: Scope,
-    pub(super) uid: Uid,
+pub(crate) struct NumberRequest {
+    pub(crate) tenant: TenantId,
+    pub(crate) scope: Scope,
+    pub(crate) uid: Uid,
     /// Only set if the request has an idempotency key.
-    pub(super) fingerprint: Option<Fingerprint>,
+    pub(crate) fingerprint: Option<Fingerprint>,
     /// How much more the application will store.
-    pub(super) adds: Usage,
-    pub(super) origin: Origin,
+    pub(crate) adds: Usage,
+    pub(crate) origin: Origin,
 }
 
 /// Whether an earlier request with the same idempotency key has taken the number.
@@ -50,7 +50,7 @@ fn too_late() -> Error {
     Error::Busy("the request could not be published in time".into())
 }
 
-pub(super) fn outcome_unknown(accepted: Accepted) -> Error {
+pub(crate) fn outcome_unknown(accepted: Accepted) -> Error {
     Error::OutcomeUnknown {
         number: Some(accepted.number),
         uid: Some(accepted.uid),
@@ -58,10 +58,28 @@ pub(super) fn outcome_unknown(accepted: Accepted) -> Error {
 }
 
 impl Ops {
+    /// What a request learns about the object with this number, given what the store has found.
+    pub(crate) async fn maybe_stored<T>(
+        &self,
+        found: Lookup<T>,
+        scope: Scope,
+        number: Number,
+    ) -> Result<MaybeStored<T>> {
+        match found {
+            Lookup::Live(object) => Ok(MaybeStored::Stored(object)),
+            Lookup::Deleted => Err(Error::Gone),
+            Lookup::NeverStored(cause) => Err(Error::NeverStored { cause }),
+            Lookup::Absent => match self.was_assigned(scope, number).await? {
+                true => Ok(MaybeStored::Processing),
+                false => Err(Error::NotFound),
+            },
+        }
+    }
+
     /// The uid of a request. With an idempotency key, it is an HMAC of the operation, the numbers of its objects and the key,
     /// so every retry gets the same one. The salt belongs to the application and never changes. Without a key, the uid is
     /// derived from the time and random bits.
-    pub(super) async fn uid(
+    pub(crate) async fn uid(
         &self,
         tenant: TenantId,
         operation: &str,
@@ -89,7 +107,7 @@ impl Ops {
     /// Takes a number, publishes `command(number)` and waits for the confirm. `stored` is the row that an
     /// earlier create with the same idempotency key has left in the store: if there is one, it is the
     /// result. `changed`: the number and uid of the object that is edited or deleted; then the new number is a revision.
-    pub(super) async fn accept(
+    pub(crate) async fn accept(
         &self,
         request: NumberRequest,
         stored: Option<StoredRequest>,
@@ -248,7 +266,7 @@ impl Ops {
     }
 
     /// Whether the number was ever assigned, even if the request failed.
-    pub(super) async fn was_assigned(&self, scope: Scope, number: Number) -> Result<bool> {
+    pub(crate) async fn was_assigned(&self, scope: Scope, number: Number) -> Result<bool> {
         Ok(number.get() <= self.ports.numbers.last_assigned(scope).await?)
     }
 

@@ -1,23 +1,17 @@
 //! Applications, and the authentication of callers.
 
-use super::Ops;
-use super::keys::{matching_key, new_key};
-use super::retry::retry_conflicts;
-use crate::clock;
-use crate::error::{Error, InvalidUserToken, Result};
-use crate::model::{
-    Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, Name, Page, Quota, TenantId,
-    Token, Usage,
+use crate::Ops;
+use crate::keys::{matching_key, new_key};
+use model::error::{Error, InvalidUserToken, Result};
+use model::{
+    Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, KeyRecord, Name, Page, Quota,
+    TenantId, Token, Usage, clock,
 };
-use crate::ports::{
-    ApplicationRecord, Applications, ApplicationsStart, Creation, KeyRecord, NewApplication,
-};
+use ports::retry::retry_conflicts;
+use ports::{Applications, ApplicationsStart, Creation, NewApplication};
 use secrecy::SecretString;
 use sha2::{Digest, Sha256};
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
-
-const MAX_KNOWN: usize = 10_000;
+use std::sync::Arc;
 
 /// The credential that a caller has sent.
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +99,7 @@ impl Ops {
         let found = self.ports.application_records.find(token).await?;
         let app = found.ok_or(Error::Gone)?.app;
         Ok(CreatedApplication {
-            application: self.application(TenantId::authenticated(app)).await?,
+            application: self.application(authenticated(app)).await?,
             api_key: None,
             replayed: true,
         })
@@ -153,7 +147,7 @@ impl Ops {
         };
         let app = found.ok_or(Error::NotFound)?.app;
         Ok(Caller {
-            tenant: TenantId::authenticated(app),
+            tenant: authenticated(app),
             key,
             access,
         })
@@ -192,7 +186,7 @@ impl Ops {
 
     /// Changes an application's keys or quota, or deletes it, and removes it from caches before and after that, in a task of
     /// its own: the store completes a COMMIT even if the caller gives up, and no cache may keep what was read before.
-    pub(super) async fn change_application<F>(
+    pub(crate) async fn change_application<F>(
         &self,
         token: Token,
         change: impl FnOnce(Arc<dyn Applications>) -> F,
@@ -213,7 +207,7 @@ impl Ops {
         task.await.map_err(Error::internal)?
     }
 
-    pub(super) async fn idem_salt(&self, tenant: TenantId) -> Result<[u8; 32]> {
+    pub(crate) async fn idem_salt(&self, tenant: TenantId) -> Result<[u8; 32]> {
         if let Some(known) = self.known.get(tenant) {
             return Ok(known.idem_salt);
         }
@@ -224,44 +218,14 @@ impl Ops {
     }
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is where callers are authenticated"
+)]
+fn authenticated(app: AppId) -> TenantId {
+    TenantId::authenticated(app)
+}
+
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// What this process has read last about the applications of recent requests, so that a request that was authenticated needs
-/// no further look-up.
-#[derive(Default)]
-pub(super) struct KnownApplications(Mutex<HashMap<AppId, KnownApplication>>);
-
-#[derive(Clone, Copy)]
-pub(super) struct KnownApplication {
-    /// It never changes.
-    idem_salt: [u8; 32],
-    pub(super) quota: Quota,
-    pub(super) used: Usage,
-}
-
-impl KnownApplications {
-    pub(super) fn get(&self, tenant: TenantId) -> Option<KnownApplication> {
-        self.lock().get(&tenant.app()).copied()
-    }
-
-    fn put(&self, tenant: &ApplicationRecord) {
-        let mut known = self.lock();
-        if known.len() >= MAX_KNOWN {
-            known.clear();
-        }
-        let application = KnownApplication {
-            idem_salt: tenant.idem_salt,
-            quota: tenant.quota,
-            used: tenant.used,
-        };
-        known.insert(tenant.app, application);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<AppId, KnownApplication>> {
-        self.0
-            .lock()
-            .expect("nothing panics while holding this lock")
-    }
 }

@@ -3,11 +3,11 @@
 //! A worker checks the condition when it applies the command (`persist::plan`), and stores whether it held. The
 //! request learns the result from there, whatever happens to the command, the worker or the object meanwhile.
 
-use super::accept::outcome_unknown;
-use super::{MaybeStored, Ops};
-use crate::command::Origin;
-use crate::error::{Error, Result};
-use crate::model::{Accepted, FieldRevs, IfMatch, Number, Rev, TenantId};
+use crate::accept::outcome_unknown;
+use crate::{MaybeStored, Ops};
+use model::command::Origin;
+use model::error::{Error, Result};
+use model::{Accepted, FieldRevs, IfMatch, Number, Rev, TenantId};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -33,14 +33,14 @@ pub struct Change<T> {
 }
 
 /// What the caller of an edit or delete waits for.
-pub(super) struct Waiting {
+pub(crate) struct Waiting {
     until: Option<Instant>,
     is_conditional: bool,
 }
 
 impl ChangeOptions {
     /// Called when the request begins, because its waiting time includes the time until the command is accepted.
-    pub(super) fn waiting(&self) -> Waiting {
+    pub(crate) fn waiting(&self) -> Waiting {
         let is_conditional = self.if_match.is_some();
         let wait = match is_conditional {
             true => Some(CHECK_TIMEOUT),
@@ -58,7 +58,7 @@ impl Ops {
     /// Waits until a worker has applied an accepted change of a chat or of a message in it. `read` returns the result as
     /// soon as there is one. If there is none in time, the change remains accepted, unless it has a condition: then its
     /// outcome is unknown.
-    pub(super) async fn wait_for_result<T, F>(
+    pub(crate) async fn wait_for_result<T, F>(
         &self,
         tenant: TenantId,
         chat: Number,
@@ -111,7 +111,7 @@ fn time_left(until: Instant) -> Duration {
 }
 
 /// The revisions that an object has at least, once an edit of these fields is applied to it.
-pub(super) fn edited_revs(rev: Rev, edits_text: bool, edits_metadata: bool) -> FieldRevs {
+pub(crate) fn edited_revs(rev: Rev, edits_text: bool, edits_metadata: bool) -> FieldRevs {
     let rev_if = |is_edited| if is_edited { rev } else { Rev::CREATED };
     FieldRevs {
         text: rev_if(edits_text),
@@ -120,7 +120,7 @@ pub(super) fn edited_revs(rev: Rev, edits_text: bool, edits_metadata: bool) -> F
 }
 
 /// The result of a delete, given the current state of its object.
-pub(super) fn deleted<T>(current: Result<MaybeStored<T>>) -> Result<MaybeStored<()>> {
+pub(crate) fn deleted<T>(current: Result<MaybeStored<T>>) -> Result<MaybeStored<()>> {
     match current {
         Ok(_) => Ok(MaybeStored::Processing),
         Err(Error::Gone) => Ok(MaybeStored::Stored(())),

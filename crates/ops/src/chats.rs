@@ -1,16 +1,16 @@
 //! Chats: create, read, list, edit, delete, and the gaps in their numbers.
 
-use super::accept::NumberRequest;
-use super::changes::{Change, ChangeOptions, deleted, edited_revs};
-use super::{MAX_STORE_WAIT, MaybeStored, Ops};
-use crate::clock;
-use crate::command::{Command, CreateChat, DeleteChat, EditChat, Origin};
-use crate::error::{Error, Result};
-use crate::model::{
+use crate::accept::NumberRequest;
+use crate::changes::{Change, ChangeOptions, deleted, edited_revs};
+use crate::maybe_stored::MAX_STORE_WAIT;
+use crate::{MaybeStored, Ops};
+use model::command::{Command, CreateChat, DeleteChat, EditChat, Origin};
+use model::error::{Error, Result};
+use model::{
     Accepted, Chat, Fingerprint, Gap, IdempotencyKey, IfMatch, Metadata, Name, Number, Page, Scope,
-    State, TenantId, Usage, text_bytes,
+    State, TenantId, Usage, clock, text_bytes,
 };
-use crate::ports::Lookup;
+use ports::Lookup;
 use serde::Serialize;
 use std::time::Duration;
 
@@ -249,7 +249,7 @@ fn added_by(edit: &ChatEdit, chat: &Chat) -> Usage {
 }
 
 /// Covers the fields of a request with an idempotency key. Its operation and application are covered by its uid.
-pub(super) fn fingerprint(
+pub(crate) fn fingerprint(
     key: Option<&IdempotencyKey>,
     fields: &impl Serialize,
 ) -> Option<Fingerprint> {

@@ -3,13 +3,13 @@
 //!
 //! Every function may run in any number of processes at once and may be interrupted at any point.
 
-use super::retry::retry;
-use crate::clock;
-use crate::command::{Command, Envelope, IndexRows, Origin, VERSION};
-use crate::error::Result;
-use crate::metrics;
-use crate::ports::{Drift, Publisher, Upkeep};
+use model::clock;
+use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
+use model::error::Result;
+use ports::retry::retry;
+use ports::{Drift, Publisher, Upkeep};
 use std::time::Instant;
+use telemetry::metrics;
 
 /// Ledger rows folded in one transaction.
 const FOLD_ROWS: u32 = 5_000;
@@ -21,7 +21,7 @@ const AUDIT_COUNTS: u32 = 1_000;
 /// messages.
 const REMOVE_AFTER_MS: i64 = 60_000;
 /// How long revoked and expired keys are listed, in milliseconds: 30 days. The results of conditions are kept as long.
-pub(super) const KEEP_KEYS_MS: i64 = 30 * 24 * 60 * 60 * 1_000;
+pub(crate) const KEEP_KEYS_MS: i64 = 30 * 24 * 60 * 60 * 1_000;
 
 /// Folds the ledger; returns the number of folded rows.
 pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {

@@ -1,14 +1,14 @@
 //! Runs long computations on blocking threads, so that they do not delay other requests.
 
-use super::turns::Turns;
-use crate::error::{Error, Result};
-use crate::model::{AppId, TenantId};
+use model::error::{Error, Result};
+use model::{AppId, TenantId};
+use ports::turns::Turns;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// Limits how many computations run at the same time: half of the cores in all, and one for each application,
 /// so that no application can occupy them for long.
-pub(super) struct CpuLimiter {
+pub(crate) struct CpuLimiter {
     all: Arc<Semaphore>,
     applications: Turns<AppId>,
 }
@@ -26,7 +26,7 @@ impl Default for CpuLimiter {
 impl CpuLimiter {
     /// Waits for the application's turn and for a permit, and runs `work`. If the caller stops waiting, a computation that has
     /// begun still ends.
-    pub(super) async fn run<T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
         tenant: TenantId,
         work: impl FnOnce() -> T + Send + 'static,
@@ -49,7 +49,7 @@ mod tests {
     use std::sync::mpsc;
 
     fn tenant(app: i64) -> TenantId {
-        TenantId::authenticated(AppId::from_stored(app))
+        model::testing::tenant(AppId::from_stored(app))
     }
 
     /// The runtime has one thread: a computation on it would block it forever.

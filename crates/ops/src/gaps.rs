@@ -5,11 +5,11 @@
 //! number of a scope. A later pass explains the numbers up to that mark, once a grace period has passed and all
 //! queues were idle at some time since.
 
-use super::retry::retry;
-use crate::error::Result;
-use crate::metrics;
-use crate::model::{Gap, GapCause, Millis, Number};
-use crate::ports::{Explanation, Numbers, Subscriber, Upkeep, Watermark};
+use model::error::Result;
+use model::{Gap, GapCause, Millis, Number};
+use ports::retry::retry;
+use ports::{Explanation, Numbers, Subscriber, Upkeep, Watermark};
+use telemetry::metrics;
 
 /// How long a command may take to be stored. Only after that time does a missing number count as a gap.
 pub const GRACE_MS: i64 = 10 * 60 * 1_000;
@@ -232,7 +232,7 @@ fn gaps((from, to): (u64, u64), jumps: &[u64], noted_at: Millis) -> impl Iterato
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Scope};
+    use model::{AppId, Scope};
 
     #[test]
     fn missing_ranges_lie_between_the_present_numbers() {

@@ -9,15 +9,15 @@ mod digests;
 
 pub use audit::{INDEXING_TIMEOUT, IndexAudit, audit};
 
-use super::retry::{PAUSES, is_temporary};
-use crate::error::{Error, Result};
-use crate::metrics::{self, IndexWriteOutcome};
-use crate::model::{ChatKey, MessageKey, Uid};
-use crate::ports::{GlobalReader, IndexEntry, IndexWrite, Search};
 use backon::{ExponentialBuilder, RetryableWithContext};
 use digests::DigestReader;
+use model::error::{Error, Result};
+use model::{ChatKey, MessageKey, Uid};
+use ports::retry::{PAUSES, is_temporary};
+use ports::{GlobalReader, IndexEntry, IndexWrite, Search};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
+use telemetry::metrics::{self, IndexWriteOutcome};
 
 const ROWS_PER_BATCH: u32 = 1_000;
 /// How often a long comparison logs its progress.

@@ -1,13 +1,11 @@
 //! The keys of an application: adding, listing and revoking them, and finding the one that was sent.
 
-use super::Ops;
-use super::counts::KEEP_KEYS_MS;
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::model::{Access, Application, InvalidValue, KeyId, Millis, TenantId};
-use crate::ports::KeyRecord;
+use crate::Ops;
+use crate::counts::KEEP_KEYS_MS;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::error::{Error, Result};
+use model::{Access, Application, InvalidValue, KeyId, KeyRecord, Millis, TenantId, clock};
 use secrecy::SecretString;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
@@ -75,7 +73,7 @@ impl Ops {
 }
 
 /// `cs_<key id>_<43 base64url characters of 32 random bytes>`. With 256 random bits, a fast hash is safe.
-pub(super) fn new_key(
+pub(crate) fn new_key(
     access: Access,
     expires_at: Option<Millis>,
     now: Millis,
@@ -95,7 +93,7 @@ pub(super) fn new_key(
 }
 
 /// The live key that was sent. Compares with every live key, each in constant time.
-pub(super) fn matching_key<'a>(
+pub(crate) fn matching_key<'a>(
     keys: &'a [KeyRecord],
     sent: &str,
     now: Millis,

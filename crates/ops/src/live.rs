@@ -16,15 +16,14 @@ mod window;
 
 pub use event::{Event, EventObject};
 use event::{Events, MAX_EVENTS};
-pub(super) use hub::Hub;
+pub(crate) use hub::Hub;
 pub use listener::{Listener, Next};
-use membership::Membership;
+pub(crate) use membership::Membership;
 
-use super::Ops;
-use super::retry::retry;
-use crate::error::Result;
-use crate::model::{AppId, EventId, Millis, TenantId, User};
-use crate::ports::{ChangeLog, Upkeep};
+use model::error::Result;
+use model::{AppId, EventId, Millis};
+use ports::retry::retry;
+use ports::{ChangeLog, Upkeep};
 
 /// The events of a request to a webhook need about this much memory. A single one may need more.
 const MAX_PAGE_BYTES: usize = 256 * 1024;
@@ -33,38 +32,17 @@ const KEEP_CHANGES_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 /// Entries of the log removed in one transaction.
 const REMOVED_ENTRIES: u32 = 1_000;
 
-impl Ops {
-    /// Follows the changes of an application: those after the event `after`, or those from now on. With `user`, only those that
-    /// this user may see.
-    pub async fn listen(
-        &self,
-        tenant: TenantId,
-        user: Option<User>,
-        after: Option<EventId>,
-    ) -> Result<Listener> {
-        let listener = Listener::open(&self.hub, tenant.app(), after).await?;
-        let (members, reading) = (&self.ports.members, &self.hub.reading_members);
-        Ok(match user {
-            Some(user) => {
-                let membership = Membership::new(members.clone(), reading.clone(), tenant, user);
-                listener.of_user(membership)
-            }
-            None => listener,
-        })
-    }
-}
-
 /// Events that a webhook gets at once.
-pub(super) struct EventPage {
-    pub(super) events: Vec<Event>,
+pub(crate) struct EventPage {
+    pub(crate) events: Vec<Event>,
     /// The change up to which nothing is missing.
-    pub(super) last: EventId,
+    pub(crate) last: EventId,
     /// Others did not fit.
-    pub(super) is_full: bool,
+    pub(crate) is_full: bool,
 }
 
 /// The next events after the change `id`. `None`: the change `id` is not in the log.
-pub(super) async fn events_after(
+pub(crate) async fn events_after(
     log: &dyn ChangeLog,
     app: AppId,
     id: EventId,

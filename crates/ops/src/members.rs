@@ -1,12 +1,12 @@
 //! Users: which chats they can access, what they may do there, and what they have read.
 
-use super::retry::retry_conflicts;
-use super::{NewMessage, Ops};
-use crate::error::{Error, Result};
-use crate::model::{
+use crate::{NewMessage, Ops};
+use model::error::{Error, Result};
+use model::{
     Author, InvalidValue, Member, MemberChat, Number, Page, Signal, SignalKind, TenantId, User,
 };
-use crate::ports::Notification;
+use ports::Notification;
+use ports::retry::retry_conflicts;
 use std::time::Duration;
 
 /// How long a user's change waits for a message that is accepted but not stored yet: only then is its author known.

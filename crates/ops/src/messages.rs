@@ -1,17 +1,17 @@
 //! Messages: create, read, list, edit, delete, status.
 
-use super::accept::NumberRequest;
-use super::changes::{Change, ChangeOptions, deleted, edited_revs};
-use super::chats::fingerprint;
-use super::{MAX_STORE_WAIT, MaybeStored, Ops};
-use crate::clock;
-use crate::command::{Command, CreateMessage, DeleteMessage, EditMessage, Origin};
-use crate::error::{Error, Result};
-use crate::model::{
+use crate::accept::NumberRequest;
+use crate::changes::{Change, ChangeOptions, deleted, edited_revs};
+use crate::chats::fingerprint;
+use crate::maybe_stored::MAX_STORE_WAIT;
+use crate::{MaybeStored, Ops};
+use model::command::{Command, CreateMessage, DeleteMessage, EditMessage, Origin};
+use model::error::{Error, Result};
+use model::{
     Accepted, AppId, Author, ChatKey, Content, IdempotencyKey, InvalidValue, Message, Metadata,
-    Millis, Number, Rev, Scope, TenantId, Usage, text_bytes,
+    Millis, Number, Rev, Scope, TenantId, Usage, clock, text_bytes,
 };
-use crate::ports::{MessagePage, Window};
+use ports::{MessagePage, Window};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 

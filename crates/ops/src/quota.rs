@@ -3,11 +3,10 @@
 //! This needs no look-up: the usage was read with the keys that authenticate the request, at most a minute ago. It is as of
 //! the last fold, so an application can exceed its quota by what it sends until both are repeated.
 
-use super::Ops;
-use super::accept::NumberRequest;
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::model::{Application, Quota, TenantId, Usage};
+use crate::Ops;
+use crate::accept::NumberRequest;
+use model::error::{Error, Result};
+use model::{Application, Quota, TenantId, Usage, clock};
 
 impl Ops {
     /// Sets both limits. They apply to the next request.
@@ -24,7 +23,7 @@ impl Ops {
 
     /// Refuses a request that would exceed the quota. A retry is not refused: it gets the result of the first request, which
     /// may have been accepted.
-    pub(super) async fn enforce_quota(&self, request: &NumberRequest) -> Result<()> {
+    pub(crate) async fn enforce_quota(&self, request: &NumberRequest) -> Result<()> {
         let Some(known) = self.known.get(request.tenant) else {
             return Ok(());
         };

@@ -5,10 +5,10 @@
 //! index is put into use only after an audit has found it equal to the store. A rebuild saves no state: when
 //! it is started again, it finds the index that is being built and skips the chats that are already equal.
 
-use super::index::{self, IndexAudit, RepairReport};
-use crate::error::{Error, Result};
-use crate::model::Millis;
-use crate::ports::{GlobalReader, NewIndex, Rebuild, Search};
+use crate::index::{self, IndexAudit, RepairReport};
+use model::Millis;
+use model::error::{Error, Result};
+use ports::{GlobalReader, NewIndex, Rebuild, Search};
 use std::time::Duration;
 
 /// How often rows are copied and audited before the rebuild fails.

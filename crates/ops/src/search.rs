@@ -2,11 +2,11 @@
 //! from the store, so a message that is no longer visible there is never returned, even if the
 //! index lags behind (I7, I8).
 
-use super::search::{Query, author_forms, highlight};
-use super::{MaybeStored, Ops};
-use crate::error::Result;
-use crate::model::{Chat, ChatKey, Message, MessageKey, Millis, Number, Page, TenantId, Token};
-use crate::ports::{Position, SearchRequest, Sort};
+use crate::{MaybeStored, Ops};
+use model::error::Result;
+use model::search::{Query, author_forms, highlight};
+use model::{Chat, ChatKey, Message, MessageKey, Millis, Number, Page, TenantId, Token};
+use ports::{Position, SearchRequest, Sort};
 use std::collections::HashMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,14 +8,14 @@ mod send;
 
 pub use send::{RenderEvent, Sent, WebhookSender};
 
-use super::Ops;
-use super::retry::retry_conflicts;
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::model::{
+use crate::Ops;
+use model::error::{Error, Result};
+use model::{
     InvalidValue, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
+    clock,
 };
-use crate::ports::WebhookClient;
+use ports::WebhookClient;
+use ports::retry::retry_conflicts;
 use secrecy::SecretString;
 use std::sync::Arc;
 

@@ -1,11 +1,11 @@
 //! Applications, their quotas and keys.
 
-use crate::error::Result;
-use crate::model::{
-    Access, AppId, Application, Fingerprint, KeyId, Millis, Name, Page, Quota, TenantId, Token,
+use async_trait::async_trait;
+use model::error::Result;
+use model::{
+    AppId, Application, Fingerprint, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token,
     Usage,
 };
-use async_trait::async_trait;
 
 /// Applications and their keys. Writes are synchronous: when a method returns, the next read sees it.
 #[async_trait]
@@ -91,28 +91,4 @@ pub struct ApplicationRecord {
     pub quota: Quota,
     /// As of the last fold before this was read.
     pub used: Usage,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyRecord {
-    pub id: KeyId,
-    /// SHA-256 of the whole key.
-    pub hash: [u8; 32],
-    pub access: Access,
-    pub created_at: Millis,
-    /// From this time on the key is refused.
-    pub expires_at: Option<Millis>,
-    pub revoked_at: Option<Millis>,
-}
-
-impl KeyRecord {
-    pub fn is_live(&self, now: Millis) -> bool {
-        self.revoked_at.is_none() && self.expires_at.is_none_or(|expires_at| now < expires_at)
-    }
-
-    /// Whether the key was revoked or expired before `time`.
-    pub fn ended_before(&self, time: Millis) -> bool {
-        let mut ends = [self.revoked_at, self.expires_at].into_iter().flatten();
-        ends.any(|end| end < time)
-    }
 }

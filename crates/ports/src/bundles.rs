@@ -1,19 +1,27 @@
-//! Builds the ports from settings. Only here are adapters selected.
+//! The ports that one part of a program gets.
 
-#[cfg(feature = "cluster")]
-mod cluster;
-#[cfg(feature = "embedded")]
-mod embedded;
-
-#[cfg(feature = "cluster")]
-pub use cluster::{Cluster, ClusterSettings, mysql_settings, open_cluster};
-#[cfg(feature = "embedded")]
-pub use embedded::{Embedded, EmbeddedSettings, backup, database_file, open_embedded};
-
-use crate::ports::{
-    ChangeNotifier, GlobalReader, Numbers, Publisher, Search, Subscriber, Upkeep, Writer,
+use crate::{
+    ApplicationRecords, Applications, ChangeLog, ChangeNotifier, GlobalReader, Members, Numbers,
+    Publisher, Reader, Search, Sequences, Subscriber, Upkeep, Webhooks, Writer,
 };
 use std::sync::Arc;
+
+/// The ports that `Ops` uses.
+#[derive(Clone)]
+pub struct Ports {
+    pub applications: Arc<dyn Applications>,
+    pub application_records: Arc<dyn ApplicationRecords>,
+    pub members: Arc<dyn Members>,
+    pub reader: Arc<dyn Reader>,
+    pub global_reader: Arc<dyn GlobalReader>,
+    pub sequences: Arc<dyn Sequences>,
+    pub numbers: Arc<dyn Numbers>,
+    pub publisher: Arc<dyn Publisher>,
+    pub search: Arc<dyn Search>,
+    pub change_log: Arc<dyn ChangeLog>,
+    pub notifier: Arc<dyn ChangeNotifier>,
+    pub webhooks: Arc<dyn Webhooks>,
+}
 
 /// The ports a worker uses.
 #[derive(Clone)]

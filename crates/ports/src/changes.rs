@@ -1,8 +1,8 @@
 //! Reading the logs of changes, and learning that there are new ones.
 
-use crate::error::Result;
-use crate::model::{AppId, Change, ChangedObject, EventId, LoggedChange, Signal};
 use async_trait::async_trait;
+use model::error::Result;
+use model::{AppId, Change, ChangedObject, EventId, LoggedChange, Signal};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,9 +1,8 @@
 //! Readiness: which components of a program work right now.
 
-use super::Ports;
-use crate::error::Error;
-use crate::ports::ApplicationsStart;
+use crate::{ApplicationsStart, Ports};
 use futures::future::{BoxFuture, join_all};
+use model::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -71,7 +70,6 @@ impl Probe {
             ),
         };
         let has_worked = self.has_worked.fetch_or(ok, Ordering::Relaxed);
-        crate::metrics::component_ready(self.name, ok);
         ComponentHealth {
             name: self.name,
             ok,

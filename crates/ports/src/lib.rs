@@ -1,32 +1,37 @@
 //! The traits through which `ops` uses databases, queues and search engines, and their contracts.
 //!
 //! Every trait is object-safe and uses only types of the domain. Its documentation says which calls may be
-//! repeated, what is returned when nothing is found, and what each error means. `conformance.rs` tests
+//! repeated, what is returned when nothing is found, and what each error means. `tests/ports` tests
 //! every promise against every adapter. Unless a method says otherwise, `Error::Unavailable` means that the
 //! backend does not respond and nothing was done; `Error::Busy` means that nothing was done and a retry may
 //! soon succeed; and a future that is dropped halfway has either its whole effect or none.
 
 mod applications;
+mod bundles;
 mod changes;
+pub mod health;
 mod limiting;
 mod members;
 mod numbering;
 mod queues;
 mod reading;
+pub mod retry;
 mod search;
+pub mod turns;
 mod upkeep;
 mod webhooks;
 mod writing;
 
 pub use applications::{
-    ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation, KeyRecord,
+    ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     NewApplication,
 };
+pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, Notification};
 pub use limiting::Limiter;
 pub use members::Members;
 pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};
-pub use queues::{DeadLetterReason, Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
+pub use queues::{Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
 pub use search::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild, Search,

@@ -1,8 +1,8 @@
 //! Rate limiting.
 
-use crate::model::Millis;
-use crate::ops::limits::{Rate, Verdict};
 use async_trait::async_trait;
+use model::Millis;
+use model::rates::{Rate, Verdict};
 
 /// The buckets of rate limits. All users of an adapter share its buckets.
 #[async_trait]

@@ -1,8 +1,8 @@
 //! The members of chats: users who can read and write them.
 
-use crate::error::Result;
-use crate::model::{Member, MemberChat, Number, Page, TenantId, User};
 use async_trait::async_trait;
+use model::error::Result;
+use model::{Member, MemberChat, Number, Page, TenantId, User};
 use std::collections::HashMap;
 
 #[async_trait]

@@ -1,8 +1,8 @@
 //! Assigning numbers.
 
-use crate::error::Result;
-use crate::model::{ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
 use async_trait::async_trait;
+use model::error::Result;
+use model::{ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
 
 /// Assigns numbers, each only once and in ascending order (I3, I4), usually without a call to SQL.
 #[async_trait]

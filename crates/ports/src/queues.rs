@@ -1,9 +1,9 @@
 //! Publishing commands to a queue and consuming them.
 
-use crate::command::{DecodeError, Envelope, Queue};
-use crate::error::{Error, Result};
-use crate::model::Millis;
 use async_trait::async_trait;
+use model::Millis;
+use model::command::{DeadLetterReason, DecodeError, Envelope, Queue};
+use model::error::{Error, Result};
 
 /// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be lost any
 /// more (I1).
@@ -63,30 +63,6 @@ pub trait Settle: Send {
     /// Called when a `Delivery` is dropped without being settled: the command is requeued, or its publisher receives
     /// `OutcomeUnknown`.
     fn abandoned(self: Box<Self>);
-}
-
-/// Why a command became a dead letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeadLetterReason {
-    Decode,
-    /// The store refuses a value in the command.
-    Refused,
-    /// The store fails on the command, while it stores others.
-    Failed,
-    Collision,
-}
-
-impl DeadLetterReason {
-    pub const ALL: [Self; 4] = [Self::Decode, Self::Refused, Self::Failed, Self::Collision];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Decode => "decode",
-            Self::Refused => "refused",
-            Self::Failed => "failed",
-            Self::Collision => "collision",
-        }
-    }
 }
 
 impl Delivery {

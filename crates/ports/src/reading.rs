@@ -1,12 +1,12 @@
 //! Reading chats, messages and gaps from the store.
 
-use super::search::{Digest, IndexWrite};
-use crate::error::Result;
-use crate::model::{
+use crate::search::{Digest, IndexWrite};
+use async_trait::async_trait;
+use model::error::Result;
+use model::{
     Chat, ChatKey, Fingerprint, Gap, GapCause, Message, MessageKey, Number, Page, Rev, TenantId,
     Token, Uid,
 };
-use async_trait::async_trait;
 
 /// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact (I6). A message is
 /// visible only if the message, its chat and its application are live.

@@ -1,11 +1,11 @@
 //! Which errors are retried, and with which pauses. What is retried here does not retry anything itself.
 
-use crate::error::{Error, Result};
 use backon::{ExponentialBuilder, Retryable};
+use model::error::{Error, Result};
 use std::time::Duration;
 
 /// The pauses between nine attempts. They add up to 1.3 seconds.
-pub(crate) const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+pub const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .with_min_delay(Duration::from_millis(5))
     .with_max_times(8);
 
@@ -15,7 +15,7 @@ pub async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl FnMut() -> F)
 }
 
 /// The same for a request of a client, who learns at once that a server is busy.
-pub(super) async fn retry_conflicts<T, F: Future<Output = Result<T>>>(
+pub async fn retry_conflicts<T, F: Future<Output = Result<T>>>(
     attempt: impl FnMut() -> F,
 ) -> Result<T> {
     let is_conflict = |error: &Error| matches!(error, Error::Conflict);
@@ -23,7 +23,7 @@ pub(super) async fn retry_conflicts<T, F: Future<Output = Result<T>>>(
 }
 
 /// Whether nothing was done and a retry may succeed.
-pub(super) fn is_temporary(error: &Error) -> bool {
+pub fn is_temporary(error: &Error) -> bool {
     matches!(error, Error::Conflict | Error::Busy(_))
 }
 

@@ -1,9 +1,9 @@
 //! The search index: queries, versioned writes, comparison and rebuilding.
 
-use crate::error::Result;
-use crate::model::{ChatKey, MessageKey, Millis, Number, TenantId, Uid};
-use crate::ops::search::Query;
 use async_trait::async_trait;
+use model::error::Result;
+use model::search::Query;
+use model::{ChatKey, MessageKey, Millis, Number, TenantId, Uid};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ pub trait Rebuild: Send + Sync {
     async fn size(&self) -> Result<u64>;
     /// The name of the index in use, if it was created empty and `mark_filled` was not called since.
     async fn unfilled(&self) -> Result<Option<String>>;
-    /// Whether the index in use was built by older rules (`ops::search::RULES_VERSION`).
+    /// Whether the index in use was built by older rules (`model::search::RULES_VERSION`).
     async fn is_outdated(&self) -> Result<bool>;
     /// Records that the index `name` was compared with the store. Does nothing if that index no longer
     /// exists.
@@ -104,9 +104,9 @@ pub struct IndexEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexDocument {
     pub entry: IndexEntry,
-    /// The content as `ops::search::words` returns it.
+    /// The content as `model::search::words` returns it.
     pub words: String,
-    /// Folded by `ops::search::fold`.
+    /// Folded by `model::search::fold`.
     pub author: Option<String>,
     pub created_at: Millis,
 }
@@ -117,7 +117,7 @@ pub struct SearchRequest {
     /// The chat to search; `None` searches the whole application.
     pub chat: Option<Number>,
     pub query: Query,
-    /// One of these, from `ops::search::author_forms`. Empty: messages by anyone.
+    /// One of these, from `model::search::author_forms`. Empty: messages by anyone.
     pub authors: Vec<String>,
     /// Created at or after.
     pub since: Option<Millis>,

@@ -8,7 +8,7 @@ use tokio::sync::OwnedMutexGuard;
 /// How many locks are kept before the unused ones are removed.
 const MANY: usize = 1_024;
 
-pub(crate) struct Turns<K>(Mutex<HashMap<K, Weak<Lock>>>);
+pub struct Turns<K>(Mutex<HashMap<K, Weak<Lock>>>);
 
 type Lock = tokio::sync::Mutex<()>;
 
@@ -20,7 +20,7 @@ impl<K> Default for Turns<K> {
 
 impl<K: Eq + Hash> Turns<K> {
     /// Waits for the caller's turn. The turn ends when the returned guard is dropped.
-    pub(crate) async fn wait(&self, key: K) -> OwnedMutexGuard<()> {
+    pub async fn wait(&self, key: K) -> OwnedMutexGuard<()> {
         self.lock_of(key).lock_owned().await
     }
 

@@ -1,9 +1,9 @@
 //! Maintenance of counts, deleted rows and gaps.
 
-use crate::error::Result;
-use crate::model::{Gap, MessageKey, Millis, Scope};
-use crate::rows::{Count, CountKey};
 use async_trait::async_trait;
+use model::error::Result;
+use model::rows::{Count, CountKey};
+use model::{Gap, MessageKey, Millis, Scope};
 
 /// Maintains counts, deleted rows and the ledger of gaps. Every method may run in any number of processes at
 /// once and may be repeated after a crash.

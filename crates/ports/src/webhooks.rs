@@ -1,10 +1,8 @@
 //! Storing webhooks, and sending requests to them.
 
-use crate::error::Result;
-use crate::model::{
-    AppId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
-};
 use async_trait::async_trait;
+use model::error::Result;
+use model::{AppId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState};
 
 /// A webhook that one worker sends to.
 #[derive(Clone, Debug)]

@@ -1,10 +1,10 @@
 //! Writing chats and messages, and reserving their numbers.
 
-use super::reading::StoredRequest;
-use crate::error::Result;
-use crate::model::{Fingerprint, Number, Scope, TenantId, Uid};
-use crate::rows::{ExistingRows, Keys, Plan};
+use crate::reading::StoredRequest;
 use async_trait::async_trait;
+use model::error::Result;
+use model::rows::{ExistingRows, Keys, Plan};
+use model::{Fingerprint, Number, Scope, TenantId, Uid};
 
 /// The only way in which chats and messages are created and changed, except by `Upkeep`.
 #[async_trait]

@@ -1,6 +1,6 @@
-//! Reads the settings in `chat::config` from flags and environment variables, and prints them.
+//! Reads the settings in `settings` from flags and environment variables, and prints them.
 
-use chat::config::{Api, InvalidSettings, Standalone, default_rate_limit, invalid, problem};
+use crate::settings::{Api, InvalidSettings, Standalone, default_rate_limit, invalid, problem};
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, Id};

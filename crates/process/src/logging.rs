@@ -3,7 +3,7 @@
 //! Standard output is reserved for the output of commands. Log messages must never contain a token, a key or text
 //! that a user wrote.
 
-use crate::config::LogFormat;
+use crate::settings::LogFormat;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 

@@ -1,17 +1,15 @@
-//! What the server programs share: how they read their command line, start logging and traces, and exit.
+//! How a program reads its command line, starts logging and traces, and exits.
 
-mod settings;
-
-pub use settings::is_known;
-
+use crate::command_line::{self, is_known};
+use crate::settings::{InvalidSettings, Process, ServerSettings};
 use anyhow::Context;
-use chat::config::{InvalidSettings, Process, ServerSettings, Servers};
-use chat::error::Error;
-use chat::traces;
 use clap::{Arg, ArgAction, Command, Parser};
+use model::endpoint::Servers;
+use model::error::Error;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::process::ExitCode;
+use telemetry::traces;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
@@ -31,12 +29,12 @@ fn run_command<A: Parser>(
     start: impl FnOnce(A) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let arguments: Vec<_> = std::env::args_os().collect();
-    let matches = settings::parse(command, &arguments)?;
+    let matches = command_line::parse(command, &arguments)?;
     match matches.subcommand() {
         Some(("config", config)) if config.get_flag("markdown") => {
-            print(&settings::markdown(command))
+            print(&command_line::markdown(command))
         }
-        Some(("config", _)) => print(&settings::show(command, &matches)),
+        Some(("config", _)) => print(&command_line::show(command, &matches)),
         _ => start(A::from_arg_matches(&matches)?),
     }
 }
@@ -73,7 +71,7 @@ fn command<A: Parser>() -> Command {
     reason = "it looks for names that are not those of settings"
 )]
 pub fn start_logging(process: &Process) -> anyhow::Result<()> {
-    chat::telemetry::init(&process.log, process.log_format).map_err(anyhow::Error::from_boxed)?;
+    crate::logging::init(&process.log, process.log_format).map_err(anyhow::Error::from_boxed)?;
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy();
         if name.starts_with("CHAT_") && !is_known(&name) {

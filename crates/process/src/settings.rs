@@ -1,5 +1,5 @@
 //! The settings of the programs. clap derives a flag and an environment variable from each field, and their help from its
-//! comment. `cli` reads the settings, and prints them for the command `config` and for the tables in the documentation.
+//! comment. `command_line` reads the settings, and prints them for the command `config` and for the tables in the documentation.
 //!
 //! clap checks each value alone. `Serving::auth` and `ServerSettings::endpoints` check values that depend on each other.
 
@@ -7,13 +7,13 @@ mod parse;
 mod servers;
 
 pub use clap::Error as InvalidSettings;
-pub use servers::{Numbering, ServerSettings, Servers};
+pub use servers::ServerSettings;
 
-use crate::model::Network;
-use crate::ops::limits::Rates;
-use crate::ops::user_tokens::SigningKeys;
 use clap::error::ErrorKind;
 use clap::{Args, ValueEnum, value_parser};
+use model::Network;
+use model::rates::Rates;
+use model::user_tokens::SigningKeys;
 use secrecy::{ExposeSecret, SecretString};
 use std::net::SocketAddr;
 use std::path::PathBuf;

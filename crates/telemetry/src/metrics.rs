@@ -13,10 +13,9 @@ pub use registry::{
     NUMBERS_GIVEN, QUEUE_MESSAGES, READY, RECONCILED, STREAMS, STREAMS_REFUSED, WEBHOOK_REQUESTS,
 };
 
-use crate::command::Queue;
-use crate::model::{GapCause, Millis, Scope};
-use crate::ports::DeadLetterReason;
-use crate::rows::CommandOutcome;
+use model::command::{DeadLetterReason, Queue};
+use model::rows::CommandOutcome;
+use model::{GapCause, Millis, Scope};
 use prometheus::TextEncoder;
 use registry::Metrics;
 use std::sync::LazyLock;

@@ -22,9 +22,9 @@ use disabled as spans;
 
 pub use spans::{flush, start};
 
-use crate::command::{Origin, Queue};
-use crate::error::Error;
-use crate::model::AppId;
+use model::AppId;
+use model::command::{Origin, Queue};
+use model::error::Error;
 use spans::RecordedSpan;
 
 /// Whether this program can trace.

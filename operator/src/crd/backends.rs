@@ -84,7 +84,7 @@ pub struct SecretKey {
 }
 
 impl SecretKey {
-    /// Whether other keys (`chat::adapters::endpoint::URL_PARTS`) can replace this one if it does not exist. They cannot if the
+    /// Whether other keys (`model::endpoint::URL_PARTS`) can replace this one if it does not exist. They cannot if the
     /// user has named it.
     pub fn is_default(&self) -> bool {
         self.key == url_key()

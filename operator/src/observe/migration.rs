@@ -5,12 +5,12 @@ use super::exit_message::exit_message;
 use crate::build::{CHECKSUM, system_objects_selector};
 use crate::failure::Failure;
 use crate::kinds::Kind;
-use chat::adapters::endpoint::CHECK_ADDRESS;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use model::endpoint::CHECK_ADDRESS;
 use std::collections::BTreeMap;
 
 /// A failed Job is created again after this time, because its cause may have been fixed.

@@ -5,8 +5,8 @@ use crate::crd::Role;
 use crate::failure::Failure;
 use crate::sample::{self, COLUMNS, Progress, Sample, queue_metrics};
 use crate::scaling::QueueMetrics;
-use chat::adapters::endpoint::check_credentials;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use model::endpoint::check_credentials;
 use reqwest::{Certificate, Client, Response, StatusCode, Url, redirect};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -252,7 +252,7 @@ fn queues_url(api: &ManagementApi) -> Result<Url, Failure> {
 }
 
 /// The virtual host in the URL of the broker, percent-encoded. Without a name it is `/`, as in the programs
-/// (`chat/src/adapters/rabbitmq/connection.rs`).
+/// (`crates/adapters/src/rabbitmq/connection.rs`).
 fn virtual_host(broker_url: &str) -> String {
     let url: Option<Url> = broker_url.trim().parse().ok();
     let path = url.as_ref().map_or("", Url::path);

@@ -5,8 +5,9 @@ use crate::build::selector;
 use crate::crd::ChatSystem;
 use crate::failure::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
 use crate::names::Component;
-use chat::adapters::endpoint::{CHECK_DATABASE, RUN_MIGRATE, USE_LATER_RELEASE};
 use kube::ResourceExt;
+use model::endpoint::{CHECK_DATABASE, RUN_MIGRATE};
+use model::error::USE_LATER_RELEASE;
 
 /// `None` if the report says nothing about the tables.
 pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failure> {
@@ -56,7 +57,7 @@ fn migrate_again(system: &ChatSystem) -> String {
 mod tests {
     use super::*;
     use crate::manifest;
-    use chat::error::Error;
+    use model::error::Error;
 
     #[test]
     fn a_database_that_answers_without_the_right_tables_has_its_own_reasons() {

@@ -1,7 +1,7 @@
 //! Parses responses in the format of RabbitMQ 4.0, complete ones and ones with missing numbers.
 
 use super::*;
-use chat::conformance::mutated;
+use model::testing::mutated;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 
 use super::{InvalidField, Reason};
 use crate::crd::{ChatSystemSpec, SecretKey};
-use chat::adapters::endpoint::URL_PARTS;
+use model::endpoint::URL_PARTS;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The Secrets that a resource refers to, as they were read.

@@ -41,7 +41,7 @@ pub(crate) fn with_control_plane(test: impl AsyncFnOnce(ControlPlane)) {
         return;
     };
     // The first test in the process initializes logging; the error in all others is ignored.
-    let _ = chat::telemetry::init(&log_filter(), chat::config::LogFormat::Human);
+    let _ = process::logging::init(&log_filter(), process::settings::LogFormat::Human);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(test(ControlPlane {
         kubeconfig,
@@ -109,10 +109,10 @@ impl ControlPlane {
 )]
 pub(crate) fn required_env(name: &str) -> Option<String> {
     let value = std::env::var(name).ok().filter(|text| !text.is_empty());
-    if value.is_none() {
-        let why = format!("{name} is not set; `make test-control-plane` sets it");
-        chat::conformance::skip::skip("a control plane", &why);
-    }
+    assert!(
+        value.is_some(),
+        "{name} is not set; `make test-control-plane` sets it"
+    );
     value
 }
 

@@ -145,7 +145,7 @@ fn job_status(job: &Job, fails: bool) -> Option<JobStatus> {
     if conditions.is_some_and(|conditions| !conditions.is_empty()) {
         return None;
     }
-    let now = Time(Timestamp::from_millisecond(chat::clock::now().get()).unwrap());
+    let now = Time(Timestamp::from_millisecond(model::clock::now().get()).unwrap());
     let condition = |type_: &str, reason: &str| JobCondition {
         type_: type_.to_owned(),
         status: "True".to_owned(),

@@ -272,7 +272,7 @@ async fn memory_limit(namespace: &TestNamespace) -> String {
 }
 
 fn window_in_an_hour_or_two() -> MaintenanceWindow {
-    let hour = chat::clock::now().get() / (60 * 60 * 1_000);
+    let hour = model::clock::now().get() / (60 * 60 * 1_000);
     MaintenanceWindow {
         days: Vec::new(),
         start_hour: i32::try_from((hour + 2) % 24).unwrap(),

@@ -2,14 +2,15 @@
 //! mounted.
 
 use crate::samples::{FULL, TEN_LINES, pod_spec, pod_templates, sample, system};
-use chat::config::{Api, Auth, Numbering, Switch, Worker};
-use chat::model::Network;
-use chat::ops::limits::Rates;
 use clap::{Arg, Args, Command};
 use k8s_openapi::api::core::v1::{ConfigMap, PodSpec};
+use model::Network;
+use model::endpoint::Numbering;
+use model::rates::Rates;
 use operator::build::build;
 use operator::crd::{ChatSystem, NumberingMode, OPERATOR_SETTINGS, TlsMode};
 use operator::names::Component;
+use process::settings::{Api, Auth, Switch, Worker};
 use std::collections::BTreeMap;
 
 /// The value of a key in a Secret of the samples. With `plaintext`, URLs are without TLS.
@@ -77,7 +78,7 @@ impl ContainerContext {
         let known: Vec<_> = command.get_arguments().filter_map(Arg::get_long).collect();
         let mut flags = Vec::new();
         for (name, value) in &self.environment {
-            assert!(cli::is_known(name), "{name}");
+            assert!(process::is_known(name), "{name}");
             let flag = name.replace("CHAT_", "").replace('_', "-").to_lowercase();
             let file = directory.path().join(name);
             let secret_flag = format!("{flag}-file");
@@ -253,7 +254,7 @@ fn a_secret_is_mounted_only_where_it_is_needed() {
 #[test]
 fn every_setting_of_the_operator_exists_and_is_reserved() {
     for (name, _) in OPERATOR_SETTINGS {
-        assert!(cli::is_known(name), "{name}");
+        assert!(process::is_known(name), "{name}");
     }
     // Everything that the operator writes must be in `OPERATOR_SETTINGS`, so that users cannot set it.
     let objects = build(&system(&sample(FULL)));

@@ -2,7 +2,7 @@
 //! validated and built.
 
 use crate::samples::{FULL, TEN_LINES, without_cluster};
-use chat::conformance::mutated;
+use model::testing::mutated;
 use operator::build::build;
 use operator::manifest;
 use operator::validate::validate;

@@ -12,10 +12,10 @@ use crate::messages::{MessageRow, create_message, message_key};
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Context, Result, bail, ensure};
-use chat::command::{self, Command};
 use futures::{FutureExt, StreamExt};
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::FieldTable;
+use model::command::{self, Command};
 use std::time::{Duration, Instant};
 use testkit::cluster::Role;
 

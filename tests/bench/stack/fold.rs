@@ -7,9 +7,9 @@ use super::system::System;
 use super::versions::versions;
 use crate::Workload;
 use crate::results::Results;
+use adapters::sql::{MysqlSettings, open_mysql};
 use anyhow::{Result, ensure};
-use chat::adapters::sql::{MysqlSettings, open_mysql};
-use chat::ops::counts;
+use ops::counts;
 use std::time::Instant;
 
 /// Ledger rows to fold, distributed evenly over the chats.

@@ -18,9 +18,8 @@ use crate::messages::{MessageRow, message_key};
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Result, ensure};
-use chat::clock;
-use chat::command::{Command, IndexRows};
-use chat::model::MessageKey;
+use model::command::{Command, IndexRows};
+use model::{MessageKey, clock};
 use std::time::{Duration, Instant};
 use testkit::cluster::Role;
 

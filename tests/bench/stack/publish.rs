@@ -1,12 +1,12 @@
 //! Publishes commands to the chat's queues, without the API.
 
 use super::system::System;
+use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
 use anyhow::{Context, Result};
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use chat::command::{Command, Envelope, Origin, VERSION};
-use chat::ports::Publisher;
 use futures::{StreamExt, TryStreamExt, stream};
+use model::command::{Command, Envelope, Origin, VERSION};
+use model::endpoint::{Endpoint, Trust};
+use ports::Publisher;
 use std::time::{Duration, Instant};
 
 /// Commands that are published concurrently: fewer than `RabbitQueue` has slots for.

@@ -3,8 +3,8 @@
 use super::protocol::Model;
 use super::rows::Row;
 use super::state::{State, Worker};
-use chat::command::Command;
-use chat::model::Number;
+use model::Number;
+use model::command::Command;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Violation {

@@ -1,10 +1,10 @@
 //! The commands of the model, and the rows that they must lead to.
 
 use super::rows::{NOW, Row};
-use chat::command::{
+use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
-use chat::model::{
+use model::{
     AppId, ChatKey, Content, FieldRevs, IfMatch, MessageKey, Metadata, Name, Number, Rev, Uid,
 };
 

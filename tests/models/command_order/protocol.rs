@@ -5,9 +5,9 @@ use super::commands::expected_rows;
 use super::rows::{NOW, Row, Rows, Writes, index};
 use super::state::{Action, State, Worker};
 use crate::explore::{Outcome, explore};
-use chat::command::Command;
-use chat::ops::persist;
-use chat::rows::Keys;
+use model::command::Command;
+use model::rows::Keys;
+use ops::persist;
 use rustc_hash::FxHashMap;
 use std::cell::RefCell;
 

@@ -1,8 +1,8 @@
 //! Compact forms of rows and plans for the model, and their conversion from and to the library's types.
 
 use super::commands;
-use chat::model::{AppId, Content, Millis, Name, Number, Rev, State};
-use chat::rows::{ChatRow, CommandOutcome, CountKey, ExistingRows, Keys, MessageRow, Plan};
+use model::rows::{ChatRow, CommandOutcome, CountKey, ExistingRows, Keys, MessageRow, Plan};
+use model::{AppId, Content, Millis, Name, Number, Rev, State};
 
 /// Message numbers 1 and 2; number 0 stands for none.
 pub(super) const NUMBERS: usize = 3;

@@ -2,20 +2,20 @@
 //!
 //! Each test takes `wrap`, which puts the cache of another process in front of a store.
 
-use super::MemorySearch;
 use super::fixture::{Store, eventually};
-use crate::adapters::memory_notifier::MemoryNotifier;
-use crate::adapters::memory_numbers::MemoryNumbers;
-use crate::adapters::memory_queue::MemoryQueue;
-use crate::command::Origin;
-use crate::error::{Error, Result};
-use crate::model::{Access, Content, Name, Number, Quota, TenantId, Token};
-use crate::ops::{Credential, NewMessage, Ops, Ports};
-use crate::ports::{ApplicationRecord, ApplicationRecords};
+use adapters::memory::notifier::MemoryNotifier;
+use adapters::memory::numbers::MemoryNumbers;
+use adapters::memory::queue::MemoryQueue;
 use async_trait::async_trait;
+use model::command::Origin;
+use model::error::{Error, Result};
+use model::{Access, Content, Name, Number, Quota, TenantId, Token};
+use ops::{Credential, NewMessage, Ops};
+use ports::{ApplicationRecord, ApplicationRecords, Ports};
 use secrecy::{ExposeSecret, SecretString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use testkit::memory_search::MemorySearch;
 use tokio::sync::Semaphore;
 
 type Wrap = Box<dyn Fn(Arc<dyn ApplicationRecords>) -> Arc<dyn ApplicationRecords> + Send + Sync>;
@@ -127,7 +127,7 @@ impl TestApplication {
     }
 }
 
-pub async fn a_tenant_that_was_found_is_cached(store: Store, wrap: Wrap) {
+pub(crate) async fn a_tenant_that_was_found_is_cached(store: Store, wrap: Wrap) {
     let application = TestApplication::new(&store).await;
     let records = SlowRecords::new(store.records.clone(), 1);
     for _ in 0..4 {
@@ -137,7 +137,7 @@ pub async fn a_tenant_that_was_found_is_cached(store: Store, wrap: Wrap) {
     assert_eq!(records.calls(), 1);
 }
 
-pub async fn every_process_sees_a_change_immediately(store: Store, wrap: Wrap) {
+pub(crate) async fn every_process_sees_a_change_immediately(store: Store, wrap: Wrap) {
     let [one, other] = [(); 2].map(|()| process(&store, wrap(store.records.clone())));
     let application = TestApplication::new(&store).await;
     assert!(application.accepts_its_key(&one).await);
@@ -151,7 +151,10 @@ pub async fn every_process_sees_a_change_immediately(store: Store, wrap: Wrap) {
     assert!(!application.accepts(&one, &added).await);
 }
 
-pub async fn a_new_quota_applies_to_the_next_request_in_every_process(store: Store, wrap: Wrap) {
+pub(crate) async fn a_new_quota_applies_to_the_next_request_in_every_process(
+    store: Store,
+    wrap: Wrap,
+) {
     let [one, other] = [(); 2].map(|()| process(&store, wrap(store.records.clone())));
     let application = TestApplication::new(&store).await;
     let send = async || {
@@ -178,7 +181,10 @@ pub async fn a_new_quota_applies_to_the_next_request_in_every_process(store: Sto
 }
 
 /// A `find` that reads the store before a change and returns after it must not leave old data in the cache.
-pub async fn a_read_that_began_before_a_change_is_not_cached_after_it(store: Store, wrap: Wrap) {
+pub(crate) async fn a_read_that_began_before_a_change_is_not_cached_after_it(
+    store: Store,
+    wrap: Wrap,
+) {
     let application = TestApplication::new(&store).await;
     let records = SlowRecords::new(store.records.clone(), 0);
     let [one, other] = [(); 2].map(|()| process(&store, wrap(records.clone())));
@@ -195,7 +201,7 @@ pub async fn a_read_that_began_before_a_change_is_not_cached_after_it(store: Sto
 }
 
 /// A client can disconnect while the change it asked for is carried out.
-pub async fn a_change_whose_caller_disconnected_is_seen(store: Store, wrap: Wrap) {
+pub(crate) async fn a_change_whose_caller_disconnected_is_seen(store: Store, wrap: Wrap) {
     let application = TestApplication::new(&store).await;
     let records = SlowRecords::new(wrap(store.records.clone()), 0);
     let revoking = tokio::spawn({
@@ -213,7 +219,7 @@ pub async fn a_change_whose_caller_disconnected_is_seen(store: Store, wrap: Wrap
 }
 
 /// `save` saves the current data of the cache, and `restore` restarts the cache with the saved data.
-pub async fn an_older_copy_of_the_cache_restores_no_revoked_key(
+pub(crate) async fn an_older_copy_of_the_cache_restores_no_revoked_key(
     store: Store,
     wrap: Wrap,
     save: impl AsyncFnOnce(),
@@ -229,7 +235,10 @@ pub async fn an_older_copy_of_the_cache_restores_no_revoked_key(
 }
 
 /// `wrap` returns caches whose server cannot be reached.
-pub async fn without_the_cache_reads_succeed_and_keys_cannot_be_revoked(store: Store, wrap: Wrap) {
+pub(crate) async fn without_the_cache_reads_succeed_and_keys_cannot_be_revoked(
+    store: Store,
+    wrap: Wrap,
+) {
     let process = process(&store, wrap(store.records.clone()));
     let application = TestApplication::new(&store).await;
     assert!(application.accepts_its_key(&process).await);

@@ -1,14 +1,12 @@
 //! Conformance tests for every implementation of `Applications` and `ApplicationRecords`, one function per promise.
 
 use super::fixture::{NOW, Store, Tenant, new_application, new_key, retry};
-use crate::error::Error;
-use crate::model::{Access, Application, Fingerprint, Name, Number, Quota, TenantId, Token, Usage};
-use crate::ports::{
-    ApplicationRecord as StoredTenant, ApplicationsStart, Creation, KeyRecord, NewApplication,
-};
 use futures::future::join_all;
+use model::error::Error;
+use model::{Access, Application, Fingerprint, KeyRecord, Name, Number, Quota, Token, Usage};
+use ports::{ApplicationRecord as StoredTenant, ApplicationsStart, Creation, NewApplication};
 
-pub async fn a_new_application_is_found_by_its_token(store: Store) {
+pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
     let new = new_application();
     assert_eq!(store.create(&new).await, Creation::Created);
     let found = store.records.find(new.token).await.expect("find");
@@ -30,7 +28,7 @@ pub async fn a_new_application_is_found_by_its_token(store: Store) {
         used: Usage::default(),
     };
     assert_eq!(found, Some(expected));
-    let shown = store.applications.show(TenantId::authenticated(app)).await;
+    let shown = store.applications.show(model::testing::tenant(app)).await;
     let expected = Application {
         token,
         name,
@@ -43,12 +41,12 @@ pub async fn a_new_application_is_found_by_its_token(store: Store) {
     assert_eq!(shown.expect("show"), Some(expected));
 }
 
-pub async fn an_unknown_token_finds_no_application(store: Store) {
+pub(crate) async fn an_unknown_token_finds_no_application(store: Store) {
     let token = Token::from_random(rand::random());
     assert_eq!(store.records.find(token).await.expect("find"), None);
 }
 
-pub async fn an_idempotency_key_creates_one_application(store: Store) {
+pub(crate) async fn an_idempotency_key_creates_one_application(store: Store) {
     let key = format!("{:032x}", rand::random::<u128>());
     let first = NewApplication {
         idem_key: Some((key.clone(), Fingerprint::of(&[b"first"]))),
@@ -68,7 +66,7 @@ pub async fn an_idempotency_key_creates_one_application(store: Store) {
     assert_eq!(store.records.find(second.token).await.expect("find"), None);
 }
 
-pub async fn an_idempotency_key_used_concurrently_creates_one_application(store: Store) {
+pub(crate) async fn an_idempotency_key_used_concurrently_creates_one_application(store: Store) {
     let key = format!("{:032x}", rand::random::<u128>());
     let fingerprint = Fingerprint::of(&[b"same"]);
     let news: Vec<NewApplication> = (0..8)
@@ -95,7 +93,7 @@ pub async fn an_idempotency_key_used_concurrently_creates_one_application(store:
     assert_eq!(others.count(), 7);
 }
 
-pub async fn a_taken_token_or_id_is_a_conflict_and_stores_nothing(store: Store) {
+pub(crate) async fn a_taken_token_or_id_is_a_conflict_and_stores_nothing(store: Store) {
     let first = new_application();
     store.create(&first).await;
     let same_token = NewApplication {
@@ -111,13 +109,13 @@ pub async fn a_taken_token_or_id_is_a_conflict_and_stores_nothing(store: Store) 
         assert!(matches!(refused, Err(Error::Conflict)), "{refused:?}");
     }
     assert_eq!(store.records.find(same_id.token).await.expect("find"), None);
-    let unknown = TenantId::authenticated(same_token.app);
+    let unknown = model::testing::tenant(same_token.app);
     assert_eq!(store.applications.show(unknown).await.expect("show"), None);
     let found = store.records.find(first.token).await.expect("find");
     assert_eq!(found.expect("the first stays").keys, [first.key]);
 }
 
-pub async fn applications_are_listed_oldest_first(store: Store) {
+pub(crate) async fn applications_are_listed_oldest_first(store: Store) {
     let mut created = Vec::new();
     // The newest application is stored first.
     for age in [0, 1, 2] {
@@ -158,7 +156,7 @@ pub async fn applications_are_listed_oldest_first(store: Store) {
     assert_eq!(own, created);
 }
 
-pub async fn a_deletion_between_two_pages_hides_no_application(store: Store) {
+pub(crate) async fn a_deletion_between_two_pages_hides_no_application(store: Store) {
     let (first, second) = (Tenant::new(&store).await, Tenant::new(&store).await);
     let (listed, _) = store
         .applications
@@ -181,7 +179,7 @@ pub async fn a_deletion_between_two_pages_hides_no_application(store: Store) {
     assert!(rest.data.iter().any(|listed| listed.token == later.token));
 }
 
-pub async fn a_renamed_application_shows_its_new_name(store: Store) {
+pub(crate) async fn a_renamed_application_shows_its_new_name(store: Store) {
     let tenant = Tenant::new(&store).await;
     let name = Name::parse("new name").expect("the name is valid");
     let later = NOW.plus(5);
@@ -192,7 +190,7 @@ pub async fn a_renamed_application_shows_its_new_name(store: Store) {
     assert_eq!(shown.created_at, NOW);
 }
 
-pub async fn a_quota_can_be_changed_and_removed(store: Store) {
+pub(crate) async fn a_quota_can_be_changed_and_removed(store: Store) {
     let tenant = Tenant::new(&store).await;
     let limits = [
         (Some(0), Some(Number::MAX.get())),
@@ -212,7 +210,7 @@ pub async fn a_quota_can_be_changed_and_removed(store: Store) {
     }
 }
 
-pub async fn a_deleted_application_cannot_be_found_or_changed(store: Store) {
+pub(crate) async fn a_deleted_application_cannot_be_found_or_changed(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     tenant.delete().await;
     assert_eq!(store.records.find(tenant.token).await.expect("find"), None);
@@ -243,7 +241,7 @@ pub async fn a_deleted_application_cannot_be_found_or_changed(store: Store) {
     );
 }
 
-pub async fn concurrent_requests_do_not_exceed_the_limit_of_keys(store: Store) {
+pub(crate) async fn concurrent_requests_do_not_exceed_the_limit_of_keys(store: Store) {
     let tenant = Tenant::new(&store).await;
     let keys: Vec<_> = (0..8).map(|_| new_key()).collect();
     let added = join_all(
@@ -256,7 +254,7 @@ pub async fn concurrent_requests_do_not_exceed_the_limit_of_keys(store: Store) {
     assert_eq!(found.expect("it is live").keys.len(), 3);
 }
 
-pub async fn a_revoked_key_stays_listed_and_does_not_count_towards_the_limit(store: Store) {
+pub(crate) async fn a_revoked_key_stays_listed_and_does_not_count_towards_the_limit(store: Store) {
     let tenant = Tenant::new(&store).await;
     let (first, second) = (new_key(), new_key());
     assert!(retry(|| store.applications.add_key(tenant.id, first.clone(), 2)).await);
@@ -283,7 +281,7 @@ pub async fn a_revoked_key_stays_listed_and_does_not_count_towards_the_limit(sto
     assert!(keys.contains(&second));
 }
 
-pub async fn an_expired_key_stays_listed_and_does_not_count_towards_the_limit(store: Store) {
+pub(crate) async fn an_expired_key_stays_listed_and_does_not_count_towards_the_limit(store: Store) {
     let tenant = Tenant::new(&store).await;
     let expiring = KeyRecord {
         access: Access::Read,
@@ -307,7 +305,7 @@ pub async fn an_expired_key_stays_listed_and_does_not_count_towards_the_limit(st
     assert!(keys.contains(&expiring), "as it was written: {keys:?}");
 }
 
-pub async fn a_tenant_cannot_revoke_the_key_of_another(store: Store) {
+pub(crate) async fn a_tenant_cannot_revoke_the_key_of_another(store: Store) {
     let (own, other) = (Tenant::new(&store).await, Tenant::new(&store).await);
     let key = new_key();
     assert!(retry(|| store.applications.add_key(own.id, key.clone(), 2)).await);

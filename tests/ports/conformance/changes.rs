@@ -5,10 +5,9 @@ use super::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, delete_message, edit_message,
     expect_live, number, retry,
 };
-use crate::clock;
-use crate::command::{Command, CreateMessage};
-use crate::model::ChangeKind::{Created, Deleted, Edited};
-use crate::model::{Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Rev};
+use model::ChangeKind::{Created, Deleted, Edited};
+use model::command::{Command, CreateMessage};
+use model::{Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Rev, clock};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -41,7 +40,7 @@ fn change(kind: ChangeKind, chat: u64, message: Option<u64>) -> Change {
     }
 }
 
-pub async fn each_change_has_the_next_position(store: Store) {
+pub(crate) async fn each_change_has_the_next_position(store: Store) {
     let tenant = Tenant::new(&store).await;
     assert_eq!(last_change(&tenant).await, EventId::START);
     assert_eq!(logged_after(&tenant, EventId::START).await, []);
@@ -80,7 +79,7 @@ pub async fn each_change_has_the_next_position(store: Store) {
 }
 
 /// Also run with positions from an AUTO_INCREMENT, where it must fail.
-pub async fn a_reader_that_follows_the_log_misses_no_change(store: Store) {
+pub(crate) async fn a_reader_that_follows_the_log_misses_no_change(store: Store) {
     const WRITERS: u64 = 8;
     const BATCHES: u64 = 12;
     const BATCH: u64 = 5;
@@ -133,7 +132,7 @@ pub async fn a_reader_that_follows_the_log_misses_no_change(store: Store) {
     assert_eq!(page.expect("the start is in the log").len(), 400);
 }
 
-pub async fn a_change_is_logged_once_however_often_its_command_is_executed(store: Store) {
+pub(crate) async fn a_change_is_logged_once_however_often_its_command_is_executed(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let before = last_change(&tenant).await;
     let create = Command::CreateMessage(create_message(tenant.message(1, 1), "once"));
@@ -151,7 +150,7 @@ pub async fn a_change_is_logged_once_however_often_its_command_is_executed(store
     assert_eq!(logged_after(&tenant, before).await, expected);
 }
 
-pub async fn a_change_that_came_before_the_create_is_logged_with_it(store: Store) {
+pub(crate) async fn a_change_that_came_before_the_create_is_logged_with_it(store: Store) {
     let tenant = Tenant::new(&store).await;
     tenant
         .execute([edit_message(tenant.message(1, 1), 1, "edited")])
@@ -167,7 +166,7 @@ pub async fn a_change_that_came_before_the_create_is_logged_with_it(store: Store
     );
 }
 
-pub async fn a_new_alias_logs_its_message_again(store: Store) {
+pub(crate) async fn a_new_alias_logs_its_message_again(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let stored = tenant.create_messages(1, [1]).await.remove(0);
     let before = last_change(&tenant).await;
@@ -180,7 +179,7 @@ pub async fn a_new_alias_logs_its_message_again(store: Store) {
     assert_eq!(logged, [change(Edited, 1, Some(1))]);
 }
 
-pub async fn a_reader_continues_only_after_a_change_that_is_in_the_log(store: Store) {
+pub(crate) async fn a_reader_continues_only_after_a_change_that_is_in_the_log(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1, 2, 3]).await;
     let EventId { position, mark } = last_change(&tenant).await;
@@ -202,7 +201,7 @@ pub async fn a_reader_continues_only_after_a_change_that_is_in_the_log(store: St
     }
 }
 
-pub async fn changed_objects_are_returned_as_they_are_now(store: Store) {
+pub(crate) async fn changed_objects_are_returned_as_they_are_now(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     tenant.create_messages(1, [1, 2]).await;
     let creates = tenant.create_messages(2, [1]).await;
@@ -244,7 +243,7 @@ pub async fn changed_objects_are_returned_as_they_are_now(store: Store) {
     assert_eq!(deleted(&objects[4]), (creates[0].uid, Rev::CREATED));
 }
 
-pub async fn the_last_change_is_known_of_live_applications(store: Store) {
+pub(crate) async fn the_last_change_is_known_of_live_applications(store: Store) {
     let (unchanged, changed, deleted) = (
         Tenant::new(&store).await,
         Tenant::with_chats(&store, 3).await,
@@ -267,7 +266,7 @@ pub async fn the_last_change_is_known_of_live_applications(store: Store) {
     assert_eq!(last_changes.expect("last_changes"), expected);
 }
 
-pub async fn old_changes_are_removed_and_the_newest_of_an_application_stays(store: Store) {
+pub(crate) async fn old_changes_are_removed_and_the_newest_of_an_application_stays(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     for n in 1..=4 {
         tenant.create_messages(1, [n]).await;

@@ -3,20 +3,20 @@
 //! Every test creates its own applications and looks only at their rows, so the tests also pass on a store that
 //! is in use. Commands are executed through `persist::store`, as in a worker.
 
-use crate::command::{
+use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditMessage, Queue,
 };
-use crate::error::{Error, Result};
-use crate::model::{
-    Access, AppId, ChatKey, Content, Fingerprint, IfMatch, KeyId, Message, MessageKey, Millis,
-    Name, Number, Rev, TenantId, Token, Uid, Usage,
+use model::error::{Error, Result};
+use model::rows::CommandOutcome;
+use model::{
+    Access, AppId, ChatKey, Content, Fingerprint, IfMatch, KeyId, KeyRecord, Message, MessageKey,
+    Millis, Name, Number, Rev, TenantId, Token, Uid, Usage,
 };
-use crate::ops::persist::{self, CommandResult};
-use crate::ports::{
-    ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, KeyRecord, Lookup,
-    Members, NewApplication, Reader, Sequences, Upkeep, Webhooks, Writer,
+use ops::persist::{self, CommandResult};
+use ports::{
+    ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Lookup, Members,
+    NewApplication, Reader, Sequences, Upkeep, Webhooks, Writer,
 };
-use crate::rows::CommandOutcome;
 use std::fmt::Debug;
 use std::future::Future;
 use std::sync::Arc;
@@ -30,21 +30,21 @@ pub(super) const NOW: Millis = Millis::new(1_700_000_000_000);
 
 /// All ports of one store, independent of the adapter.
 #[derive(Clone)]
-pub struct Store {
-    pub applications: Arc<dyn Applications>,
-    pub records: Arc<dyn ApplicationRecords>,
-    pub members: Arc<dyn Members>,
-    pub reader: Arc<dyn Reader>,
-    pub global_reader: Arc<dyn GlobalReader>,
-    pub writer: Arc<dyn Writer>,
-    pub change_log: Arc<dyn ChangeLog>,
-    pub sequences: Arc<dyn Sequences>,
-    pub upkeep: Arc<dyn Upkeep>,
-    pub webhooks: Arc<dyn Webhooks>,
+pub(crate) struct Store {
+    pub(crate) applications: Arc<dyn Applications>,
+    pub(crate) records: Arc<dyn ApplicationRecords>,
+    pub(crate) members: Arc<dyn Members>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) global_reader: Arc<dyn GlobalReader>,
+    pub(crate) writer: Arc<dyn Writer>,
+    pub(crate) change_log: Arc<dyn ChangeLog>,
+    pub(crate) sequences: Arc<dyn Sequences>,
+    pub(crate) upkeep: Arc<dyn Upkeep>,
+    pub(crate) webhooks: Arc<dyn Webhooks>,
 }
 
 impl Store {
-    pub fn of<S>(store: S) -> Self
+    pub(crate) fn of<S>(store: S) -> Self
     where
         S: Applications
             + ApplicationRecords
@@ -113,7 +113,7 @@ impl Tenant {
         assert_eq!(store.create(&new).await, Creation::Created);
         Self {
             store: store.clone(),
-            id: TenantId::authenticated(new.app),
+            id: model::testing::tenant(new.app),
             token: new.token,
         }
     }

@@ -6,16 +6,16 @@
 use super::fixture::{
     NOW, Store, Tenant, create_message, edit_message, expect_live, number, retry,
 };
-use crate::command::{Command, CreateMessage, Queue};
-use crate::error::{Error, Result};
-use crate::model::GapCause::{self, BlockLost, Voided};
-use crate::model::{ChatKey, Gap, Millis, Number, Scope, State, Uid};
-use crate::ops::gaps::{GRACE_MS, explain_all_at_start, run_pass};
-use crate::ports::{
+use async_trait::async_trait;
+use model::GapCause::{self, BlockLost, Voided};
+use model::command::{Command, CreateMessage, Queue};
+use model::error::{Error, Result};
+use model::{ChatKey, Gap, Millis, Number, Scope, State, Uid};
+use ops::gaps::{GRACE_MS, explain_all_at_start, run_pass};
+use ports::{
     BlockRequest, Deliveries, Explanation, IdempotencyClaim, Lookup, NumberGrant, Numbers,
     Subscriber, Watermark, Window,
 };
-use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Knows the last number given in each scope.
@@ -131,7 +131,7 @@ async fn gaps_of(tenant: &Tenant, chat: u64) -> Vec<(u64, u64, GapCause)> {
 
 // ------------------------------------------------------------------------------------------- the ledger
 
-pub async fn a_scope_is_unexplained_until_it_is_explained_to_its_end(store: Store) {
+pub(crate) async fn a_scope_is_unexplained_until_it_is_explained_to_its_end(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     assert_eq!(watermark(&store, scope).await, None);
@@ -188,7 +188,7 @@ pub async fn a_scope_is_unexplained_until_it_is_explained_to_its_end(store: Stor
     assert_eq!(watermark(&store, scope).await, Some(more));
 }
 
-pub async fn many_scopes_are_marked_and_explained_in_one_call(store: Store) {
+pub(crate) async fn many_scopes_are_marked_and_explained_in_one_call(store: Store) {
     let tenant = Tenant::with_chats(&store, 5).await;
     let scopes: Vec<Scope> = (1..=5).map(|n| Scope::Messages(tenant.chat(n))).collect();
     for scope in &scopes {
@@ -219,13 +219,13 @@ pub async fn many_scopes_are_marked_and_explained_in_one_call(store: Store) {
     assert_eq!(gaps_of(&tenant, 2).await, [(2, 2, Voided)]);
 }
 
-pub async fn revisions_are_not_explained(store: Store) {
+pub(crate) async fn revisions_are_not_explained(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     reserve(&tenant, Scope::Revs(tenant.chat(1)), 10, None).await;
     assert_eq!(watermark(&store, Scope::Revs(tenant.chat(1))).await, None);
 }
 
-pub async fn scopes_are_listed_in_the_order_of_their_keys(store: Store) {
+pub(crate) async fn scopes_are_listed_in_the_order_of_their_keys(store: Store) {
     let tenant = Tenant::with_chats(&store, 12).await;
     let mut scopes = vec![Scope::Chats(tenant.app())];
     scopes.extend((1..=12).map(|chat| Scope::Messages(tenant.chat(chat))));
@@ -248,7 +248,7 @@ pub async fn scopes_are_listed_in_the_order_of_their_keys(store: Store) {
     assert_eq!(listed, scopes);
 }
 
-pub async fn rows_and_aliases_are_present_and_stubs_are_not(store: Store) {
+pub(crate) async fn rows_and_aliases_are_present_and_stubs_are_not(store: Store) {
     let tenant = Tenant::with_chats(&store, 3).await;
     let creates = tenant.create_messages(1, [1, 2, 5]).await;
     tenant.delete_messages(1, 1, [2]).await;
@@ -275,7 +275,7 @@ pub async fn rows_and_aliases_are_present_and_stubs_are_not(store: Store) {
     );
 }
 
-pub async fn a_number_stored_meanwhile_is_left_out_of_its_gap(store: Store) {
+pub(crate) async fn a_number_stored_meanwhile_is_left_out_of_its_gap(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -294,7 +294,7 @@ pub async fn a_number_stored_meanwhile_is_left_out_of_its_gap(store: Store) {
     assert_eq!(gaps_of(&tenant, 1).await, expected);
 }
 
-pub async fn a_row_that_is_stored_late_is_removed_from_its_gap(store: Store) {
+pub(crate) async fn a_row_that_is_stored_late_is_removed_from_its_gap(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -314,7 +314,7 @@ pub async fn a_row_that_is_stored_late_is_removed_from_its_gap(store: Store) {
     assert_eq!(retry(|| store.upkeep.trim_gaps()).await, 0);
 }
 
-pub async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(store: Store) {
+pub(crate) async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -348,7 +348,9 @@ pub async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(store: St
     );
 }
 
-pub async fn the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat_stays(store: Store) {
+pub(crate) async fn the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat_stays(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let messages = Scope::Messages(tenant.chat(1));
     reserve(&tenant, messages, 10, None).await;
@@ -376,7 +378,7 @@ pub async fn the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat_stays(
     assert_eq!(chat, Lookup::NeverStored(Voided));
 }
 
-pub async fn a_chat_in_a_gap_has_no_lists(store: Store) {
+pub(crate) async fn a_chat_in_a_gap_has_no_lists(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let chats = Scope::Chats(tenant.app());
     reserve(&tenant, chats, 10, None).await;
@@ -390,7 +392,9 @@ pub async fn a_chat_in_a_gap_has_no_lists(store: Store) {
 
 // ---------------------------------------------------------------------------------------------- the pass
 
-pub async fn numbers_are_explained_only_after_the_grace_period_and_empty_queues(store: Store) {
+pub(crate) async fn numbers_are_explained_only_after_the_grace_period_and_empty_queues(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -416,7 +420,7 @@ pub async fn numbers_are_explained_only_after_the_grace_period_and_empty_queues(
     assert_eq!(tenant.read(1, 4).await, Lookup::Absent);
 }
 
-pub async fn a_pass_continues_where_the_last_one_ended(store: Store) {
+pub(crate) async fn a_pass_continues_where_the_last_one_ended(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -431,7 +435,7 @@ pub async fn a_pass_continues_where_the_last_one_ended(store: Store) {
     assert_eq!(gaps_of(&tenant, 1).await, expected);
 }
 
-pub async fn a_pass_that_explained_numbers_marks_the_next_ones(store: Store) {
+pub(crate) async fn a_pass_that_explained_numbers_marks_the_next_ones(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -447,7 +451,7 @@ pub async fn a_pass_that_explained_numbers_marks_the_next_ones(store: Store) {
     assert_eq!(watermark(&store, scope).await, Some(expected));
 }
 
-pub async fn missing_numbers_up_to_a_jump_are_a_lost_block(store: Store) {
+pub(crate) async fn missing_numbers_up_to_a_jump_are_a_lost_block(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -460,7 +464,7 @@ pub async fn missing_numbers_up_to_a_jump_are_a_lost_block(store: Store) {
     assert_eq!(gaps_of(&tenant, 1).await, expected);
 }
 
-pub async fn a_pass_explains_no_more_than_was_reserved(store: Store) {
+pub(crate) async fn a_pass_explains_no_more_than_was_reserved(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
@@ -469,7 +473,7 @@ pub async fn a_pass_explains_no_more_than_was_reserved(store: Store) {
     assert_eq!(gaps_of(&tenant, 1).await, [(1, 10, Voided)]);
 }
 
-pub async fn after_a_pass_every_number_is_stored_or_explained(store: Store) {
+pub(crate) async fn after_a_pass_every_number_is_stored_or_explained(store: Store) {
     const GIVEN: u64 = 200;
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
@@ -493,7 +497,7 @@ pub async fn after_a_pass_every_number_is_stored_or_explained(store: Store) {
     assert_eq!(explained, missing);
 }
 
-pub async fn the_pass_at_start_explains_every_reserved_number(store: Store) {
+pub(crate) async fn the_pass_at_start_explains_every_reserved_number(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let (first, second) = (
         Scope::Messages(tenant.chat(1)),
@@ -517,7 +521,7 @@ pub async fn the_pass_at_start_explains_every_reserved_number(store: Store) {
     assert_eq!(retry(|| explain_all_at_start(&*store.upkeep, NOW)).await, 0);
 }
 
-pub async fn the_pass_at_start_explains_a_gap_of_a_million_numbers(store: Store) {
+pub(crate) async fn the_pass_at_start_explains_a_gap_of_a_million_numbers(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 1_000_000, None).await;
@@ -527,7 +531,7 @@ pub async fn the_pass_at_start_explains_a_gap_of_a_million_numbers(store: Store)
     assert_eq!(gaps_of(&tenant, 1).await, [(2, 999_999, Voided)]);
 }
 
-pub async fn the_pass_at_start_finds_each_gap_among_many_stored_numbers(store: Store) {
+pub(crate) async fn the_pass_at_start_finds_each_gap_among_many_stored_numbers(store: Store) {
     const LAST: u64 = 10_100;
     let missing = [1, 2, 5_000, 10_000, 10_001, 10_050, LAST];
     let tenant = Tenant::with_chats(&store, 1).await;

@@ -1,10 +1,10 @@
 //! Conformance tests for every implementation of `Limiter`, one function per promise.
 
 use super::fixture::NOW;
-use crate::model::Millis;
-use crate::ops::limits::{Rate, Verdict};
-use crate::ports::Limiter;
 use futures::future::join_all;
+use model::Millis;
+use model::rates::{Rate, Verdict};
+use ports::Limiter;
 use std::sync::Arc;
 
 fn rate() -> Rate {
@@ -32,7 +32,7 @@ async fn exhaust(limiter: &dyn Limiter, bucket: &str, now: Millis) -> (u64, Verd
     }
 }
 
-pub async fn requests_above_the_burst_are_refused(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn requests_above_the_burst_are_refused(limiter: Arc<dyn Limiter>) {
     let bucket = new_bucket();
     let first = limiter.take(&bucket, rate(), NOW).await;
     assert!(first.allowed);
@@ -47,7 +47,9 @@ pub async fn requests_above_the_burst_are_refused(limiter: Arc<dyn Limiter>) {
     assert!(refusal.retry_after_ms > 0 && refusal.reset_ms >= refusal.retry_after_ms);
 }
 
-pub async fn a_retry_is_allowed_after_the_returned_wait_and_not_before(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn a_retry_is_allowed_after_the_returned_wait_and_not_before(
+    limiter: Arc<dyn Limiter>,
+) {
     let bucket = new_bucket();
     let (_, refusal) = exhaust(&*limiter, &bucket, NOW).await;
     let too_early = after(NOW, refusal.retry_after_ms - 1);
@@ -57,7 +59,7 @@ pub async fn a_retry_is_allowed_after_the_returned_wait_and_not_before(limiter: 
     assert!(!limiter.take(&bucket, rate(), in_time).await.allowed);
 }
 
-pub async fn rates_are_checked_in_order_until_one_refuses(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn rates_are_checked_in_order_until_one_refuses(limiter: Arc<dyn Limiter>) {
     let bucket = new_bucket();
     let narrow = Rate::per_second(1).expect("a rate in range");
     let rates = [("narrow", narrow), ("wide", rate())];
@@ -78,7 +80,7 @@ pub async fn rates_are_checked_in_order_until_one_refuses(limiter: Arc<dyn Limit
     );
 }
 
-pub async fn a_refused_request_does_not_count(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn a_refused_request_does_not_count(limiter: Arc<dyn Limiter>) {
     let bucket = new_bucket();
     let (_, first) = exhaust(&*limiter, &bucket, NOW).await;
     for _ in 0..50 {
@@ -86,7 +88,7 @@ pub async fn a_refused_request_does_not_count(limiter: Arc<dyn Limiter>) {
     }
 }
 
-pub async fn a_full_burst_is_allowed_again_after_the_returned_reset_time(
+pub(crate) async fn a_full_burst_is_allowed_again_after_the_returned_reset_time(
     limiter: Arc<dyn Limiter>,
 ) {
     let bucket = new_bucket();
@@ -95,7 +97,7 @@ pub async fn a_full_burst_is_allowed_again_after_the_returned_reset_time(
     assert_eq!(exhaust(&*limiter, &bucket, later).await.0, rate().burst());
 }
 
-pub async fn the_average_rate_equals_the_limit(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn the_average_rate_equals_the_limit(limiter: Arc<dyn Limiter>) {
     let bucket = new_bucket();
     let mut allowed = 0;
     for tick in 0..1_000 {
@@ -110,13 +112,13 @@ pub async fn the_average_rate_equals_the_limit(limiter: Arc<dyn Limiter>) {
     );
 }
 
-pub async fn one_bucket_does_not_limit_another(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn one_bucket_does_not_limit_another(limiter: Arc<dyn Limiter>) {
     let (exhausted, other) = (new_bucket(), new_bucket());
     exhaust(&*limiter, &exhausted, NOW).await;
     assert!(limiter.take(&other, rate(), NOW).await.allowed);
 }
 
-pub async fn concurrent_requests_share_one_burst(limiter: Arc<dyn Limiter>) {
+pub(crate) async fn concurrent_requests_share_one_burst(limiter: Arc<dyn Limiter>) {
     let bucket = new_bucket();
     let requests = (0..64).map(|_| {
         let (limiter, bucket) = (limiter.clone(), bucket.clone());

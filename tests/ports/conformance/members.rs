@@ -1,10 +1,10 @@
 //! Conformance tests for every implementation of `Members`, one function per promise.
 
 use super::fixture::{Store, Tenant, create_message, delete_chat, edit_message, number, retry};
-use crate::command::{Command, CreateMessage};
-use crate::error::Error;
-use crate::model::{Author, Change, ChangeKind, EventId, Member, MemberChat, Number, Page, User};
 use futures::future::join_all;
+use model::command::{Command, CreateMessage};
+use model::error::Error;
+use model::{Author, Change, ChangeKind, EventId, Member, MemberChat, Number, Page, User};
 
 fn user(name: &str) -> User {
     User::parse(name).expect("the name is valid")
@@ -46,7 +46,7 @@ async fn logged(tenant: &Tenant) -> Vec<(u64, Change)> {
         .collect()
 }
 
-pub async fn a_user_joins_and_leaves_a_chat_once_and_both_are_logged(store: Store) {
+pub(crate) async fn a_user_joins_and_leaves_a_chat_once_and_both_are_logged(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     assert!(!is_member(&tenant, 1, "ada").await);
     assert!(join(&tenant, 1, "ada").await);
@@ -79,14 +79,14 @@ pub async fn a_user_joins_and_leaves_a_chat_once_and_both_are_logged(store: Stor
     assert_eq!(logged, expected);
 }
 
-pub async fn a_user_who_is_added_concurrently_joins_once(store: Store) {
+pub(crate) async fn a_user_who_is_added_concurrently_joins_once(store: Store) {
     let tenant = Tenant::new(&store).await;
     let joins = join_all((0..4).map(|_| join(&tenant, 1, "ada"))).await;
     assert_eq!(joins.iter().filter(|joined| **joined).count(), 1);
     assert_eq!(logged(&tenant).await.len(), 1);
 }
 
-pub async fn members_and_memberships_are_those_of_one_application(store: Store) {
+pub(crate) async fn members_and_memberships_are_those_of_one_application(store: Store) {
     let (tenant, other) = (Tenant::new(&store).await, Tenant::new(&store).await);
     join(&tenant, 1, "ada").await;
     assert!(!is_member(&other, 1, "ada").await);
@@ -98,7 +98,7 @@ pub async fn members_and_memberships_are_those_of_one_application(store: Store) 
     }
 }
 
-pub async fn members_are_listed_by_name_page_by_page(store: Store) {
+pub(crate) async fn members_are_listed_by_name_page_by_page(store: Store) {
     let tenant = Tenant::new(&store).await;
     for name in ["eve", "Zoë", "ada", "bob"] {
         join(&tenant, 1, name).await;
@@ -121,7 +121,7 @@ pub async fn members_are_listed_by_name_page_by_page(store: Store) {
     assert_eq!(names, ["Zoë", "ada", "bob", "eve"]);
 }
 
-pub async fn nobody_joins_a_deleted_application(store: Store) {
+pub(crate) async fn nobody_joins_a_deleted_application(store: Store) {
     let tenant = Tenant::new(&store).await;
     tenant.delete().await;
     let ada = user("ada");
@@ -152,7 +152,7 @@ async fn write(tenant: &Tenant, message: u64, author: Option<&str>) {
     tenant.execute([Command::CreateMessage(create)]).await;
 }
 
-pub async fn unread_messages_are_the_live_ones_of_others_above_the_position(store: Store) {
+pub(crate) async fn unread_messages_are_the_live_ones_of_others_above_the_position(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     join(&tenant, 1, "ada").await;
     let unread = async || {
@@ -193,7 +193,7 @@ pub async fn unread_messages_are_the_live_ones_of_others_above_the_position(stor
     assert_eq!(unread().await, (0, None));
 }
 
-pub async fn a_read_position_never_falls_and_ends_at_a_stored_message(store: Store) {
+pub(crate) async fn a_read_position_never_falls_and_ends_at_a_stored_message(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     assert_eq!(mark_read(&tenant, 1, "ada", 1).await, None, "no member");
     join(&tenant, 1, "ada").await;
@@ -207,7 +207,7 @@ pub async fn a_read_position_never_falls_and_ends_at_a_stored_message(store: Sto
     assert_eq!(page.data[0].read_through, 5);
 }
 
-pub async fn the_chats_of_a_user_are_listed_page_by_page(store: Store) {
+pub(crate) async fn the_chats_of_a_user_are_listed_page_by_page(store: Store) {
     let tenant = Tenant::with_chats(&store, 5).await;
     // Chat 4 is deleted, 9 is not stored, and ada is no member of 2.
     for chat in [1, 3, 4, 5, 9] {

@@ -4,9 +4,9 @@
 //! their numbers, `open` may return the same instance every time.
 
 use super::fixture::{NOW, TIMEOUT, new_uid, number};
-use crate::model::{AppId, ChatKey, Fingerprint, Scope, State};
-use crate::ports::{IdempotencyClaim, NumberGrant, Numbers};
 use futures::future::join_all;
+use model::{AppId, ChatKey, Fingerprint, Scope, State};
+use ports::{IdempotencyClaim, NumberGrant, Numbers};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -82,7 +82,7 @@ async fn take_once_not_in_flight(
 
 // --------------------------------------------------------------------------------------------- numbers
 
-pub async fn numbers_start_at_one_and_have_no_gaps(open: Open) {
+pub(crate) async fn numbers_start_at_one_and_have_no_gaps(open: Open) {
     let numbers = open();
     let scope = Scope::Chats(new_app());
     for expected in 1..=100 {
@@ -90,7 +90,7 @@ pub async fn numbers_start_at_one_and_have_no_gaps(open: Open) {
     }
 }
 
-pub async fn concurrent_callers_get_unique_and_rising_numbers(open: Open) {
+pub(crate) async fn concurrent_callers_get_unique_and_rising_numbers(open: Open) {
     const CALLERS: u64 = 64;
     const EACH: u64 = 25;
     let numbers = open();
@@ -121,7 +121,7 @@ pub async fn concurrent_callers_get_unique_and_rising_numbers(open: Open) {
     assert_eq!(all, (1..=CALLERS * EACH).collect::<Vec<_>>());
 }
 
-pub async fn each_scope_has_its_own_numbers(open: Open) {
+pub(crate) async fn each_scope_has_its_own_numbers(open: Open) {
     let numbers = open();
     let chat = new_chat();
     numbers.mark(chat, State::Live).await;
@@ -137,7 +137,7 @@ pub async fn each_scope_has_its_own_numbers(open: Open) {
     }
 }
 
-pub async fn an_aborted_call_loses_at_most_its_own_number(open: Open) {
+pub(crate) async fn an_aborted_call_loses_at_most_its_own_number(open: Open) {
     let numbers = open();
     let scope = Scope::Chats(new_app());
     let mut last = 0;
@@ -157,7 +157,7 @@ pub async fn an_aborted_call_loses_at_most_its_own_number(open: Open) {
     }
 }
 
-pub async fn the_last_number_given_is_known(open: Open) {
+pub(crate) async fn the_last_number_given_is_known(open: Open) {
     let numbers = open();
     let scope = Scope::Chats(new_app());
     assert_eq!(last_assigned(&*numbers, scope).await, 0);
@@ -169,7 +169,7 @@ pub async fn the_last_number_given_is_known(open: Open) {
 
 // ------------------------------------------------------------------------------------------- existence
 
-pub async fn a_chat_gives_numbers_only_after_it_is_marked_as_live(open: Open) {
+pub(crate) async fn a_chat_gives_numbers_only_after_it_is_marked_as_live(open: Open) {
     let numbers = open();
     let chat = new_chat();
     for scope in [Scope::Messages(chat), Scope::Revs(chat)] {
@@ -183,7 +183,7 @@ pub async fn a_chat_gives_numbers_only_after_it_is_marked_as_live(open: Open) {
     assert_eq!(take(&*numbers, Scope::Revs(chat)).await, 1);
 }
 
-pub async fn a_deleted_chat_stays_deleted(open: Open) {
+pub(crate) async fn a_deleted_chat_stays_deleted(open: Open) {
     let numbers = open();
     let (used, unused) = (new_chat(), new_chat());
     numbers.mark(used, State::Live).await;
@@ -198,7 +198,7 @@ pub async fn a_deleted_chat_stays_deleted(open: Open) {
     }
 }
 
-pub async fn a_chat_whose_deletion_has_begun_is_looked_up_again(open: Open) {
+pub(crate) async fn a_chat_whose_deletion_has_begun_is_looked_up_again(open: Open) {
     let numbers = open();
     let chat = new_chat();
     let scope = Scope::Messages(chat);
@@ -216,7 +216,7 @@ pub async fn a_chat_whose_deletion_has_begun_is_looked_up_again(open: Open) {
 }
 
 /// For adapters that remember which chats are live.
-pub async fn during_a_deletion_a_chat_counts_as_live_for_one_second(open: Open) {
+pub(crate) async fn during_a_deletion_a_chat_counts_as_live_for_one_second(open: Open) {
     let numbers = open();
     let chat = new_chat();
     let scope = Scope::Messages(chat);
@@ -232,7 +232,7 @@ pub async fn during_a_deletion_a_chat_counts_as_live_for_one_second(open: Open) 
 
 // ---------------------------------------------------------------------------------------------- claims
 
-pub async fn a_claim_is_in_flight_then_unsettled_then_replayed(open: Open) {
+pub(crate) async fn a_claim_is_in_flight_then_unsettled_then_replayed(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     assert!(!is_claimed(&*numbers, scope, claim).await);
@@ -264,7 +264,7 @@ pub async fn a_claim_is_in_flight_then_unsettled_then_replayed(open: Open) {
     );
 }
 
-pub async fn a_claim_for_another_request_is_a_mismatch(open: Open) {
+pub(crate) async fn a_claim_for_another_request_is_a_mismatch(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     take_claimed(&*numbers, scope, claim).await;
@@ -282,7 +282,7 @@ pub async fn a_claim_for_another_request_is_a_mismatch(open: Open) {
     assert_eq!(taken, NumberGrant::Mismatch);
 }
 
-pub async fn a_claim_made_concurrently_gets_one_number(open: Open) {
+pub(crate) async fn a_claim_made_concurrently_gets_one_number(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     let callers = (0..32).map(|_| {
@@ -298,7 +298,7 @@ pub async fn a_claim_made_concurrently_gets_one_number(open: Open) {
     assert_eq!(given, [NumberGrant::Given(number(1))]);
 }
 
-pub async fn a_claim_that_got_no_number_can_be_repeated_immediately(open: Open) {
+pub(crate) async fn a_claim_that_got_no_number_can_be_repeated_immediately(open: Open) {
     let numbers = open();
     let (chat, claim) = (new_chat(), new_claim());
     let scope = Scope::Messages(chat);
@@ -310,7 +310,7 @@ pub async fn a_claim_that_got_no_number_can_be_repeated_immediately(open: Open) 
     assert_eq!(taken, NumberGrant::Given(number(1)));
 }
 
-pub async fn a_released_claim_gets_its_number_again_immediately(open: Open) {
+pub(crate) async fn a_released_claim_gets_its_number_again_immediately(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     let given = take_claimed(&*numbers, scope, claim).await;
@@ -335,7 +335,7 @@ pub async fn a_released_claim_gets_its_number_again_immediately(open: Open) {
     assert_eq!(replay, NumberGrant::Replay(number(1)));
 }
 
-pub async fn closing_waits_until_claims_are_settled(open: Open) {
+pub(crate) async fn closing_waits_until_claims_are_settled(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     take_claimed(&*numbers, scope, claim).await;
@@ -346,7 +346,7 @@ pub async fn closing_waits_until_claims_are_settled(open: Open) {
 }
 
 /// As if the claim had been lost after its request took number 2, and a repetition had then taken number 1.
-pub async fn a_publish_under_another_number_does_not_settle_a_claim(open: Open) {
+pub(crate) async fn a_publish_under_another_number_does_not_settle_a_claim(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     let given = take_claimed(&*numbers, scope, claim).await;
@@ -361,7 +361,7 @@ pub async fn a_publish_under_another_number_does_not_settle_a_claim(open: Open) 
     );
 }
 
-pub async fn settling_an_unknown_claim_changes_nothing(open: Open) {
+pub(crate) async fn settling_an_unknown_claim_changes_nothing(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
     numbers.settle(scope, claim.uid, number(1));
@@ -372,7 +372,7 @@ pub async fn settling_an_unknown_claim_changes_nothing(open: Open) {
 
 // -------------------------------------------------------------------------------------------- restarts
 
-pub async fn a_killed_process_leaves_gaps_but_no_number_is_given_twice(open: Open) {
+pub(crate) async fn a_killed_process_leaves_gaps_but_no_number_is_given_twice(open: Open) {
     let scope = Scope::Chats(new_app());
     let mut last = 0;
     for process in 1..=5 {
@@ -388,7 +388,7 @@ pub async fn a_killed_process_leaves_gaps_but_no_number_is_given_twice(open: Ope
     }
 }
 
-pub async fn a_process_that_closes_cleanly_leaves_no_gap(open: Open) {
+pub(crate) async fn a_process_that_closes_cleanly_leaves_no_gap(open: Open) {
     let (scope, other) = (Scope::Chats(new_app()), Scope::Chats(new_app()));
     let mut expected = 1;
     for process in 1..=5 {
@@ -402,7 +402,7 @@ pub async fn a_process_that_closes_cleanly_leaves_no_gap(open: Open) {
     }
 }
 
-pub async fn a_process_that_gave_no_number_changes_nothing_when_it_closes(open: Open) {
+pub(crate) async fn a_process_that_gave_no_number_changes_nothing_when_it_closes(open: Open) {
     let scope = Scope::Chats(new_app());
     let first = open();
     take(&*first, scope).await;
@@ -413,7 +413,7 @@ pub async fn a_process_that_gave_no_number_changes_nothing_when_it_closes(open: 
     assert_eq!(take(&*open(), scope).await, 2);
 }
 
-pub async fn a_number_taken_while_closing_is_not_given_again(open: Open) {
+pub(crate) async fn a_number_taken_while_closing_is_not_given_again(open: Open) {
     let scope = Scope::Chats(new_app());
     let mut all = Vec::new();
     for _ in 0..10 {

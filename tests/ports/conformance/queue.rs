@@ -6,13 +6,12 @@
 //! in separate tasks.
 
 use super::fixture::{create_chat, create_message, eventually, number};
-use crate::clock;
-use crate::command::{Command, Envelope, IndexRows, Origin, Queue, VERSION};
-use crate::error::{Error, Result};
-use crate::model::{AppId, ChatKey, MessageKey, Millis};
-use crate::ports::{DeadLetterReason, Deliveries, Delivery, Publisher, Slot, Subscriber};
 use futures::FutureExt;
 use futures::future::join_all;
+use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, Queue, VERSION};
+use model::error::{Error, Result};
+use model::{AppId, ChatKey, MessageKey, Millis, clock};
+use ports::{Deliveries, Delivery, Publisher, Slot, Subscriber};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,13 +19,13 @@ use tokio::task::JoinHandle;
 
 /// Both ends of one queue.
 #[derive(Clone)]
-pub struct QueuePorts {
-    pub publisher: Arc<dyn Publisher>,
-    pub subscriber: Arc<dyn Subscriber>,
+pub(crate) struct QueuePorts {
+    pub(crate) publisher: Arc<dyn Publisher>,
+    pub(crate) subscriber: Arc<dyn Subscriber>,
 }
 
 impl QueuePorts {
-    pub fn of<Q: Publisher + Subscriber + 'static>(queue: Q) -> Self {
+    pub(crate) fn of<Q: Publisher + Subscriber + 'static>(queue: Q) -> Self {
         let queue = Arc::new(queue);
         Self {
             publisher: queue.clone(),
@@ -86,7 +85,7 @@ async fn publish_result(published: JoinHandle<Result<()>>) -> Result<()> {
     published.await.expect("publishing does not panic")
 }
 
-pub async fn a_command_arrives_unchanged_in_its_queue(queue: QueuePorts) {
+pub(crate) async fn a_command_arrives_unchanged_in_its_queue(queue: QueuePorts) {
     queue.publisher.ready().await.expect("ready");
     let chat = new_chat();
     let commands = [Command::CreateChat(create_chat(chat)), message(chat, 1)];
@@ -103,7 +102,7 @@ pub async fn a_command_arrives_unchanged_in_its_queue(queue: QueuePorts) {
     }
 }
 
-pub async fn commands_wait_for_a_consumer(queue: QueuePorts) {
+pub(crate) async fn commands_wait_for_a_consumer(queue: QueuePorts) {
     let chat = new_chat();
     let mut published = Vec::new();
     for n in 1..=20 {
@@ -139,7 +138,9 @@ async fn expect_not_lost(
     Some(error)
 }
 
-pub async fn a_nacked_command_is_redelivered_or_its_publisher_gets_the_error(queue: QueuePorts) {
+pub(crate) async fn a_nacked_command_is_redelivered_or_its_publisher_gets_the_error(
+    queue: QueuePorts,
+) {
     let mut deliveries = queue.consume(Queue::Messages);
     let published = queue.publish(message(new_chat(), 1)).await;
     let delivery = next_delivery(&mut *deliveries).await;
@@ -149,7 +150,7 @@ pub async fn a_nacked_command_is_redelivered_or_its_publisher_gets_the_error(que
     assert!(matches!(error, None | Some(Error::Busy(_))), "{error:?}");
 }
 
-pub async fn a_dropped_delivery_is_redelivered_or_its_publisher_gets_outcome_unknown(
+pub(crate) async fn a_dropped_delivery_is_redelivered_or_its_publisher_gets_outcome_unknown(
     queue: QueuePorts,
 ) {
     let mut deliveries = queue.consume(Queue::Messages);
@@ -164,7 +165,7 @@ pub async fn a_dropped_delivery_is_redelivered_or_its_publisher_gets_outcome_unk
     );
 }
 
-pub async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
+pub(crate) async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
     let chat = new_chat();
     let mut deliveries = queue.consume(Queue::Messages);
     let reasons = [
@@ -199,7 +200,9 @@ pub async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
     publish_result(published).await.expect("confirmed");
 }
 
-pub async fn no_command_is_lost_when_deliveries_are_acked_nacked_or_dropped(queue: QueuePorts) {
+pub(crate) async fn no_command_is_lost_when_deliveries_are_acked_nacked_or_dropped(
+    queue: QueuePorts,
+) {
     const COMMANDS: u64 = 400;
     let chat = new_chat();
     let acked: Arc<Mutex<BTreeSet<u64>>> = Arc::default();
@@ -243,7 +246,7 @@ pub async fn no_command_is_lost_when_deliveries_are_acked_nacked_or_dropped(queu
     }
 }
 
-pub async fn consumers_share_a_queue(queue: QueuePorts) {
+pub(crate) async fn consumers_share_a_queue(queue: QueuePorts) {
     let chat = new_chat();
     let mut first = queue.consume(Queue::Messages);
     let mut second = queue.consume(Queue::Messages);
@@ -268,7 +271,7 @@ pub async fn consumers_share_a_queue(queue: QueuePorts) {
     }
 }
 
-pub async fn a_cancelled_consumer_returns_its_prefetched_deliveries_and_leaves_the_rest(
+pub(crate) async fn a_cancelled_consumer_returns_its_prefetched_deliveries_and_leaves_the_rest(
     queue: QueuePorts,
 ) {
     let chat = new_chat();
@@ -303,7 +306,7 @@ pub async fn a_cancelled_consumer_returns_its_prefetched_deliveries_and_leaves_t
     }
 }
 
-pub async fn an_aborted_wait_for_a_delivery_loses_none(queue: QueuePorts) {
+pub(crate) async fn an_aborted_wait_for_a_delivery_loses_none(queue: QueuePorts) {
     let chat = new_chat();
     let mut deliveries = queue.consume(Queue::Messages);
     let publishing = tokio::spawn({
@@ -336,7 +339,7 @@ pub async fn an_aborted_wait_for_a_delivery_loses_none(queue: QueuePorts) {
     publishing.await.expect("every command is confirmed");
 }
 
-pub async fn publish_slots_are_bounded_and_can_be_reused(queue: QueuePorts) {
+pub(crate) async fn publish_slots_are_bounded_and_can_be_reused(queue: QueuePorts) {
     let mut slots = Vec::new();
     let refused = loop {
         match queue.publisher.slot().await {
@@ -351,7 +354,7 @@ pub async fn publish_slots_are_bounded_and_can_be_reused(queue: QueuePorts) {
     slots.push(queue.slot().await);
 }
 
-pub async fn a_queue_with_an_unacknowledged_delivery_is_not_at_rest(queue: QueuePorts) {
+pub(crate) async fn a_queue_with_an_unacknowledged_delivery_is_not_at_rest(queue: QueuePorts) {
     let was_idle_since = |moment| {
         let subscriber = queue.subscriber.clone();
         async move {
@@ -404,7 +407,7 @@ async fn expect_rows(deliveries: &mut dyn Deliveries, expected: &BTreeSet<Messag
     }
 }
 
-pub async fn all_rows_for_the_index_arrive(queue: QueuePorts) {
+pub(crate) async fn all_rows_for_the_index_arrive(queue: QueuePorts) {
     let chat = new_chat();
     let rows: Vec<MessageKey> = (1..=2_500).map(|n| chat.message(number(n))).collect();
     for rows in rows.chunks(700) {
@@ -421,7 +424,7 @@ pub async fn all_rows_for_the_index_arrive(queue: QueuePorts) {
     expect_rows(&mut *deliveries, &rows.into_iter().collect()).await;
 }
 
-pub async fn nacked_or_dropped_rows_for_the_index_are_redelivered(queue: QueuePorts) {
+pub(crate) async fn nacked_or_dropped_rows_for_the_index_are_redelivered(queue: QueuePorts) {
     let chat = new_chat();
     let rows: Vec<MessageKey> = (1..=10).map(|n| chat.message(number(n))).collect();
     let command = Command::IndexRows(IndexRows {

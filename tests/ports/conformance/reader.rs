@@ -3,16 +3,16 @@
 mod global_reader;
 mod windows;
 
-pub use global_reader::*;
-pub use windows::*;
+pub(crate) use global_reader::*;
+pub(crate) use windows::*;
 
 use super::fixture::{
     NOW, Store, Tenant, create_chat, delete_chat, expect_live, new_uid, number, retry,
 };
-use crate::command::Command;
-use crate::model::{Fingerprint, Gap, GapCause, Message, MessageKey, Scope};
-use crate::ports::{Explanation, Lookup, MessagePage, StoredRequest, Window};
 use futures::future::join_all;
+use model::command::Command;
+use model::{Fingerprint, Gap, GapCause, Message, MessageKey, Scope};
+use ports::{Explanation, Lookup, MessagePage, StoredRequest, Window};
 
 async fn page(tenant: &Tenant, chat: u64, window: Window, limit: u32) -> MessagePage {
     let reader = &tenant.store.reader;
@@ -46,7 +46,7 @@ async fn explain(tenant: &Tenant, chat: u64, gaps: &[(u64, u64)], through: u64) 
     retry(|| tenant.store.upkeep.explain(&explanations)).await;
 }
 
-pub async fn unknown_chats_and_messages_are_absent(store: Store) {
+pub(crate) async fn unknown_chats_and_messages_are_absent(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     assert_eq!(tenant.read(1, 1).await, Lookup::Absent);
     assert_eq!(tenant.read(2, 1).await, Lookup::Absent);
@@ -68,7 +68,9 @@ pub async fn unknown_chats_and_messages_are_absent(store: Store) {
     assert_eq!(by_uid.expect("chat_by_uid"), None);
 }
 
-pub async fn a_message_is_hidden_once_it_its_chat_or_its_application_is_deleted(store: Store) {
+pub(crate) async fn a_message_is_hidden_once_it_its_chat_or_its_application_is_deleted(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 3).await;
     for chat in 1..=3 {
         tenant.create_messages(chat, [1, 2]).await;
@@ -110,7 +112,7 @@ async fn expect_deleted(tenant: &Tenant, chat: u64) {
     assert_eq!(gaps, Lookup::Deleted);
 }
 
-pub async fn a_tenant_cannot_read_the_rows_of_another(store: Store) {
+pub(crate) async fn a_tenant_cannot_read_the_rows_of_another(store: Store) {
     let own = Tenant::with_chats(&store, 2).await;
     let creates = own.create_messages(1, [1, 2]).await;
     explain(&own, 1, &[(3, 4)], 4).await;
@@ -148,7 +150,7 @@ pub async fn a_tenant_cannot_read_the_rows_of_another(store: Store) {
     assert_eq!(gaps.data, []);
 }
 
-pub async fn a_uid_still_resolves_to_its_row_after_a_delete(store: Store) {
+pub(crate) async fn a_uid_still_resolves_to_its_row_after_a_delete(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let create = tenant.create_messages(1, [4]).await.remove(0);
     let stored = StoredRequest {
@@ -165,7 +167,7 @@ pub async fn a_uid_still_resolves_to_its_row_after_a_delete(store: Store) {
     assert_eq!(read().await, Some(stored));
 }
 
-pub async fn the_uid_of_a_chat_resolves_to_its_number_even_without_a_binding(store: Store) {
+pub(crate) async fn the_uid_of_a_chat_resolves_to_its_number_even_without_a_binding(store: Store) {
     let tenant = Tenant::new(&store).await;
     let create = create_chat(tenant.chat(4));
     tenant.execute([Command::CreateChat(create.clone())]).await;
@@ -181,7 +183,7 @@ pub async fn the_uid_of_a_chat_resolves_to_its_number_even_without_a_binding(sto
     assert_eq!(by_uid.expect("chat_by_uid"), None);
 }
 
-pub async fn chats_are_listed_ascending_page_by_page(store: Store) {
+pub(crate) async fn chats_are_listed_ascending_page_by_page(store: Store) {
     let tenant = Tenant::with_chats(&store, 7).await;
     tenant.create_messages(9, [1]).await; // Chat 9 is only a stub.
     tenant.create_messages(3, [1, 2]).await;
@@ -208,7 +210,7 @@ pub async fn chats_are_listed_ascending_page_by_page(store: Store) {
     assert_eq!(listed, [(1, 0), (2, 0), (3, 2), (5, 0), (6, 0), (7, 0)]);
 }
 
-pub async fn a_read_after_an_aborted_read_sees_the_latest_commit(store: Store) {
+pub(crate) async fn a_read_after_an_aborted_read_sees_the_latest_commit(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     for n in 1..=40 {
         let reading = tokio::spawn({

@@ -10,19 +10,17 @@ mod rebuilding;
 mod scope;
 mod versions;
 
-pub use contents::*;
-pub use matching::*;
-pub use pages::*;
-pub use rebuilding::*;
-pub use scope::*;
-pub use versions::*;
+pub(crate) use contents::*;
+pub(crate) use matching::*;
+pub(crate) use pages::*;
+pub(crate) use rebuilding::*;
+pub(crate) use scope::*;
+pub(crate) use versions::*;
 
 use super::fixture::{TIMEOUT, retry};
-use crate::model::{AppId, ChatKey, Millis, Number, TenantId, Uid};
-use crate::ops::search::{Query, words};
-use crate::ports::{
-    Digest, Hits, IndexDocument, IndexEntry, IndexWrite, Search, SearchRequest, Sort,
-};
+use model::search::{Query, words};
+use model::{AppId, ChatKey, Millis, Number, TenantId, Uid};
+use ports::{Digest, Hits, IndexDocument, IndexEntry, IndexWrite, Search, SearchRequest, Sort};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,7 +39,7 @@ impl Tenant {
         let app = AppId::from_random(rand::random());
         Self {
             search: search.clone(),
-            id: TenantId::authenticated(app),
+            id: model::testing::tenant(app),
         }
     }
 
@@ -143,8 +141,8 @@ impl Tenant {
 }
 
 /// How many messages this query finds in a chat.
-pub async fn count_hits(search: Arc<dyn Search>, chat: ChatKey, query: &str) -> u64 {
-    let id = TenantId::authenticated(chat.app);
+pub(crate) async fn count_hits(search: Arc<dyn Search>, chat: ChatKey, query: &str) -> u64 {
+    let id = model::testing::tenant(chat.app);
     let tenant = Tenant { search, id };
     let request = SearchRequest {
         chat: Some(chat.number),

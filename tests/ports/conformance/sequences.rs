@@ -1,9 +1,9 @@
 //! Conformance tests for every implementation of `Sequences`, one function per promise.
 
 use super::fixture::{Store, Tenant, new_uid, number, retry};
-use crate::model::{Fingerprint, Scope};
-use crate::ports::{Block, BlockRequest, StoredRequest, UnusedNumbers};
 use futures::future::join_all;
+use model::{Fingerprint, Scope};
+use ports::{Block, BlockRequest, StoredRequest, UnusedNumbers};
 
 async fn reserve(store: &Store, scope: Scope, size: u32, expected_lo: Option<u64>) -> Block {
     let request = BlockRequest {
@@ -25,7 +25,7 @@ async fn jumps(store: &Store, scope: Scope) -> Vec<u64> {
     jumps.expect("jumps")
 }
 
-pub async fn consecutive_blocks_are_adjacent(store: Store) {
+pub(crate) async fn consecutive_blocks_are_adjacent(store: Store) {
     let scope = Scope::Chats(Tenant::new(&store).await.app());
     assert_eq!(high(&store, scope).await, 0);
     let first = reserve(&store, scope, 10, None).await;
@@ -35,7 +35,7 @@ pub async fn consecutive_blocks_are_adjacent(store: Store) {
     assert_eq!(high(&store, scope).await, 15);
 }
 
-pub async fn each_scope_has_its_own_blocks_and_they_are_returned_in_order(store: Store) {
+pub(crate) async fn each_scope_has_its_own_blocks_and_they_are_returned_in_order(store: Store) {
     let tenant = Tenant::new(&store).await;
     let scopes = [
         Scope::Revs(tenant.chat(1)),
@@ -60,7 +60,7 @@ pub async fn each_scope_has_its_own_blocks_and_they_are_returned_in_order(store:
     }
 }
 
-pub async fn one_call_may_reserve_a_scope_twice(store: Store) {
+pub(crate) async fn one_call_may_reserve_a_scope_twice(store: Store) {
     let scope = Scope::Chats(Tenant::new(&store).await.app());
     let request = BlockRequest {
         scope,
@@ -72,7 +72,9 @@ pub async fn one_call_may_reserve_a_scope_twice(store: Store) {
     assert_eq!(blocks, [Block { lo: 0, hi: 3 }, Block { lo: 3, hi: 6 }]);
 }
 
-pub async fn a_block_that_does_not_continue_the_callers_last_one_records_a_jump(store: Store) {
+pub(crate) async fn a_block_that_does_not_continue_the_callers_last_one_records_a_jump(
+    store: Store,
+) {
     let scope = Scope::Chats(Tenant::new(&store).await.app());
     reserve(&store, scope, 10, None).await;
     reserve(&store, scope, 10, Some(10)).await;
@@ -84,7 +86,7 @@ pub async fn a_block_that_does_not_continue_the_callers_last_one_records_a_jump(
     assert_eq!(jumps(&store, scope).await, [20, 30]);
 }
 
-pub async fn no_number_is_in_two_blocks(store: Store) {
+pub(crate) async fn no_number_is_in_two_blocks(store: Store) {
     let scope = Scope::Messages(Tenant::new(&store).await.chat(1));
     let tasks = (0..16).map(|task: u32| {
         let store = store.clone();
@@ -110,7 +112,7 @@ pub async fn no_number_is_in_two_blocks(store: Store) {
     );
 }
 
-pub async fn unused_numbers_are_given_back_only_while_their_block_is_the_last(store: Store) {
+pub(crate) async fn unused_numbers_are_given_back_only_while_their_block_is_the_last(store: Store) {
     let tenant = Tenant::new(&store).await;
     let (last, continued) = (Scope::Chats(tenant.app()), Scope::Revs(tenant.chat(1)));
     reserve(&store, last, 10, None).await;
@@ -129,7 +131,7 @@ pub async fn unused_numbers_are_given_back_only_while_their_block_is_the_last(st
     assert_eq!(next, Block { lo: 4, hi: 14 });
 }
 
-pub async fn the_first_number_bound_to_a_chat_key_stays(store: Store) {
+pub(crate) async fn the_first_number_bound_to_a_chat_key_stays(store: Store) {
     let tenant = Tenant::new(&store).await;
     let (uid, fingerprint) = (new_uid(), Fingerprint::of(&[b"body"]));
     let other = Fingerprint::of(&[b"other body"]);
@@ -149,7 +151,7 @@ pub async fn the_first_number_bound_to_a_chat_key_stays(store: Store) {
     assert_eq!(read.expect("chat_by_uid"), Some(bound));
 }
 
-pub async fn a_chat_key_bound_concurrently_gets_one_number(store: Store) {
+pub(crate) async fn a_chat_key_bound_concurrently_gets_one_number(store: Store) {
     let tenant = Tenant::new(&store).await;
     let (uid, fingerprint) = (new_uid(), Fingerprint::of(&[b"body"]));
     let bound = join_all((1..=16).map(|n| {

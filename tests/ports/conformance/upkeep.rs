@@ -2,14 +2,14 @@
 
 mod purge;
 
-pub use purge::*;
+pub(crate) use purge::*;
 
 use super::fixture::{NOW, Store, TIMEOUT, Tenant, delete_chat, edit_message, retry};
-use crate::model::{AppId, MessageKey, Usage};
-use crate::ops::counts;
-use crate::ports::{Audit, Drift, Purged};
-use crate::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
 use futures::future::join_all;
+use model::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
+use model::{AppId, MessageKey, Usage};
+use ops::counts;
+use ports::{Audit, Drift, Purged};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -77,7 +77,7 @@ async fn purge_all(store: &Store, limit: u32) -> Vec<MessageKey> {
     }
 }
 
-pub async fn counts_are_right_before_and_after_a_fold(store: Store) {
+pub(crate) async fn counts_are_right_before_and_after_a_fold(store: Store) {
     let tenant = Tenant::with_chats(&store, 3).await;
     tenant.create_messages(1, 1..=20).await;
     tenant.delete_messages(1, 1, [2, 3]).await;
@@ -94,7 +94,7 @@ pub async fn counts_are_right_before_and_after_a_fold(store: Store) {
     assert_eq!(tenant.chats_count().await, 2);
 }
 
-pub async fn an_application_uses_the_bytes_of_its_chats_and_messages(store: Store) {
+pub(crate) async fn an_application_uses_the_bytes_of_its_chats_and_messages(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let used = async || {
         store.fold().await;
@@ -115,7 +115,7 @@ pub async fn an_application_uses_the_bytes_of_its_chats_and_messages(store: Stor
     assert_eq!(used().await, (0, chat));
 }
 
-pub async fn a_fold_returns_the_number_of_ledger_rows_it_folded(store: Store) {
+pub(crate) async fn a_fold_returns_the_number_of_ledger_rows_it_folded(store: Store) {
     store.fold().await;
     let tenant = Tenant::with_chats(&store, 1).await;
     for n in 1..=5 {
@@ -128,7 +128,7 @@ pub async fn a_fold_returns_the_number_of_ledger_rows_it_folded(store: Store) {
     assert_eq!(tenant.messages_count(1).await, 5);
 }
 
-pub async fn folding_the_whole_ledger_ends_while_others_write_to_it(store: Store) {
+pub(crate) async fn folding_the_whole_ledger_ends_while_others_write_to_it(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let counted = CountKey::MessagesOf(tenant.chat(1));
     let done = AtomicBool::new(false);
@@ -146,7 +146,7 @@ pub async fn folding_the_whole_ledger_ends_while_others_write_to_it(store: Store
     folded.expect("it ends").expect("fold");
 }
 
-pub async fn a_count_can_fall_to_zero_and_rise_again(store: Store) {
+pub(crate) async fn a_count_can_fall_to_zero_and_rise_again(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, 1..=3).await;
     store.fold().await;
@@ -158,7 +158,7 @@ pub async fn a_count_can_fall_to_zero_and_rise_again(store: Store) {
     assert_eq!(tenant.messages_count(1).await, 1);
 }
 
-pub async fn many_counts_are_folded_in_one_transaction(store: Store) {
+pub(crate) async fn many_counts_are_folded_in_one_transaction(store: Store) {
     const CHATS: u64 = 150;
     let tenant = Tenant::with_chats(&store, CHATS).await;
     let entry = |chat, n| LedgerEntry {
@@ -194,7 +194,7 @@ pub async fn many_counts_are_folded_in_one_transaction(store: Store) {
     .await;
 }
 
-pub async fn counts_are_exact_in_every_snapshot(store: Store) {
+pub(crate) async fn counts_are_exact_in_every_snapshot(store: Store) {
     const WRITERS: u64 = 4;
     let tenant = Tenant::with_chats(&store, WRITERS).await;
     let done = Arc::new(AtomicBool::new(false));
@@ -247,7 +247,7 @@ pub async fn counts_are_exact_in_every_snapshot(store: Store) {
     }
 }
 
-pub async fn concurrent_folds_fold_each_change_once(store: Store) {
+pub(crate) async fn concurrent_folds_fold_each_change_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 3).await;
     for n in 1..=40 {
         tenant.create_messages(n % 3 + 1, [n]).await;
@@ -268,7 +268,7 @@ pub async fn concurrent_folds_fold_each_change_once(store: Store) {
     assert_eq!(counts, [13, 14, 13]);
 }
 
-pub async fn an_aborted_fold_folds_all_rows_or_none(store: Store) {
+pub(crate) async fn an_aborted_fold_folds_all_rows_or_none(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     for n in 1..=20 {
         tenant.create_messages(1, [n]).await;
@@ -288,7 +288,7 @@ pub async fn an_aborted_fold_folds_all_rows_or_none(store: Store) {
     assert_eq!(drifts(&tenant).await.0, []);
 }
 
-pub async fn an_audit_finds_a_wrong_count_and_a_repair_corrects_it(store: Store) {
+pub(crate) async fn an_audit_finds_a_wrong_count_and_a_repair_corrects_it(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     tenant.create_messages(1, 1..=5).await;
     store.fold().await;
@@ -327,7 +327,7 @@ pub async fn an_audit_finds_a_wrong_count_and_a_repair_corrects_it(store: Store)
     assert_eq!(tenant.used().await, used);
 }
 
-pub async fn concurrent_repairs_correct_a_count_once(store: Store) {
+pub(crate) async fn concurrent_repairs_correct_a_count_once(store: Store) {
     const CHATS: u64 = 10;
     let tenant = Tenant::with_chats(&store, CHATS).await;
     for chat in 1..=CHATS {
@@ -349,7 +349,7 @@ pub async fn concurrent_repairs_correct_a_count_once(store: Store) {
     assert_eq!(drifts(&tenant).await.0, []);
 }
 
-pub async fn an_audit_in_pages_checks_everything_once(store: Store) {
+pub(crate) async fn an_audit_in_pages_checks_everything_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 3).await;
     tenant.create_messages(1, [1]).await;
     tenant.create_messages(9, [1]).await; // Chat 9 is only a stub.

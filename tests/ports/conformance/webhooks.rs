@@ -1,12 +1,11 @@
 //! Conformance tests for every implementation of `Webhooks`, one function per promise.
 
 use super::fixture::{NOW, Store, Tenant, retry};
-use crate::clock;
-use crate::model::{
-    EventId, Millis, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
-};
-use crate::ports::LeasedWebhook;
 use futures::future::join_all;
+use model::{
+    EventId, Millis, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl, clock,
+};
+use ports::LeasedWebhook;
 
 const URL: &str = "https://example.com/webhooks";
 
@@ -67,7 +66,7 @@ async fn lease(tenant: &Tenant, now: Millis) -> Option<LeasedWebhook> {
     own.next()
 }
 
-pub async fn a_webhook_is_due_while_changes_or_a_test_wait_for_it(store: Store) {
+pub(crate) async fn a_webhook_is_due_while_changes_or_a_test_wait_for_it(store: Store) {
     let (tenant, webhook) = tenant_with_webhook(&store).await;
     assert!(lease(&tenant, NOW.plus(-1)).await.is_none());
     let leased = lease(&tenant, NOW).await.expect("the chat is new");
@@ -126,7 +125,7 @@ pub async fn a_webhook_is_due_while_changes_or_a_test_wait_for_it(store: Store) 
     );
 }
 
-pub async fn a_webhook_has_one_lease_at_a_time(store: Store) {
+pub(crate) async fn a_webhook_has_one_lease_at_a_time(store: Store) {
     let (tenant, _) = tenant_with_webhook(&store).await;
     for now in [NOW, NOW.plus(1_000)] {
         let leases = join_all((0..4).map(|_| lease(&tenant, now))).await;
@@ -135,7 +134,7 @@ pub async fn a_webhook_has_one_lease_at_a_time(store: Store) {
     }
 }
 
-pub async fn a_result_is_stored_only_while_its_lease_lasts(store: Store) {
+pub(crate) async fn a_result_is_stored_only_while_its_lease_lasts(store: Store) {
     let (tenant, webhook) = tenant_with_webhook(&store).await;
     let first = lease(&tenant, NOW).await.expect("it is due");
     let second = lease(&tenant, NOW.plus(1_000))
@@ -172,7 +171,7 @@ pub async fn a_result_is_stored_only_while_its_lease_lasts(store: Store) {
     assert_eq!(fourth.webhook.state, expected);
 }
 
-pub async fn an_application_has_at_most_as_many_webhooks_as_allowed(store: Store) {
+pub(crate) async fn an_application_has_at_most_as_many_webhooks_as_allowed(store: Store) {
     let tenant = Tenant::new(&store).await;
     let new: Vec<Webhook> = (0..6).map(|_| new_webhook()).collect();
     let created = join_all(new.iter().map(|webhook| create(&tenant, webhook, 3))).await;
@@ -186,7 +185,7 @@ pub async fn an_application_has_at_most_as_many_webhooks_as_allowed(store: Store
     assert!(!create(&tenant, &new_webhook(), 9).await);
 }
 
-pub async fn a_tenant_cannot_change_the_webhooks_of_another(store: Store) {
+pub(crate) async fn a_tenant_cannot_change_the_webhooks_of_another(store: Store) {
     let (tenant, webhook) = tenant_with_webhook(&store).await;
     let other = Tenant::new(&store).await;
     assert_eq!(webhooks(&other).await, []);

@@ -5,20 +5,20 @@
 
 mod transactions;
 
-pub use transactions::*;
+pub(crate) use transactions::*;
 
 use super::fixture::{
     NOW, Store, Tenant, content, create_chat, create_message, delete_chat, delete_message,
     edit_message, edit_message_if, expect_live, number,
 };
-use crate::command::{Command, CreateChat, CreateMessage, EditChat};
-use crate::model::{Author, Chat, Content, FieldRevs, IfMatch, Message, Metadata, Name, Rev};
-use crate::ports::Lookup;
-use crate::rows::CommandOutcome::{
+use model::command::{Command, CreateChat, CreateMessage, EditChat};
+use model::rows::CommandOutcome::{
     self, Aliased, Applied, Filled, New, PreconditionFailed, Same, Unchanged,
 };
+use model::{Author, Chat, Content, FieldRevs, IfMatch, Message, Metadata, Name, Rev};
+use ports::Lookup;
 
-pub async fn a_message_reads_back_as_it_was_written(store: Store) {
+pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let texts = [
         "x",
@@ -63,7 +63,7 @@ pub async fn a_message_reads_back_as_it_was_written(store: Store) {
     }
 }
 
-pub async fn any_text_reads_back_unchanged(store: Store) {
+pub(crate) async fn any_text_reads_back_unchanged(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let mut creates = Vec::new();
     for n in 1..=200 {
@@ -88,7 +88,7 @@ pub async fn any_text_reads_back_unchanged(store: Store) {
     }
 }
 
-pub async fn a_chat_reads_back_as_it_was_written(store: Store) {
+pub(crate) async fn a_chat_reads_back_as_it_was_written(store: Store) {
     let tenant = Tenant::new(&store).await;
     let mut create = create_chat(tenant.chat(3));
     create.metadata = Some(Metadata::parse(r#"{"topic":"ünïcode"}"#).expect("JSON"));
@@ -127,7 +127,7 @@ pub async fn a_chat_reads_back_as_it_was_written(store: Store) {
     assert_eq!(read().await, expected);
 }
 
-pub async fn a_large_batch_is_stored_whole(store: Store) {
+pub(crate) async fn a_large_batch_is_stored_whole(store: Store) {
     let words = |n: u64| "word ".repeat(usize::try_from(n).expect("it is small"));
     let tenant = Tenant::new(&store).await;
     let chats = (1..=70).map(|n| Command::CreateChat(create_chat(tenant.chat(n))));
@@ -144,7 +144,7 @@ pub async fn a_large_batch_is_stored_whole(store: Store) {
     assert_eq!(tenant.chats_count().await, 70);
 }
 
-pub async fn a_command_executed_twice_is_one_row_counted_once(store: Store) {
+pub(crate) async fn a_command_executed_twice_is_one_row_counted_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let create = Command::CreateMessage(create_message(tenant.message(1, 1), "once"));
     let first = tenant.execute([create.clone(), create.clone()]).await;
@@ -158,7 +158,9 @@ pub async fn a_command_executed_twice_is_one_row_counted_once(store: Store) {
     assert_eq!(tenant.messages_count(1).await, 0);
 }
 
-pub async fn the_condition_of_an_edit_is_checked_once_and_its_result_can_be_read(store: Store) {
+pub(crate) async fn the_condition_of_an_edit_is_checked_once_and_its_result_can_be_read(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1]).await;
     let key = tenant.message(1, 1);
@@ -182,7 +184,7 @@ pub async fn the_condition_of_an_edit_is_checked_once_and_its_result_can_be_read
     assert_eq!(edited.field_revs.metadata, Rev::CREATED);
 }
 
-pub async fn messages_that_are_not_new_are_recognized_in_a_batch_of_new_ones(store: Store) {
+pub(crate) async fn messages_that_are_not_new_are_recognized_in_a_batch_of_new_ones(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let stored = tenant.create_messages(1, [3]).await.remove(0);
     tenant
@@ -200,7 +202,7 @@ pub async fn messages_that_are_not_new_are_recognized_in_a_batch_of_new_ones(sto
     assert_eq!(tenant.messages_count(1).await, 5);
 }
 
-pub async fn a_message_before_its_chat_is_kept_and_not_counted_as_a_chat(store: Store) {
+pub(crate) async fn a_message_before_its_chat_is_kept_and_not_counted_as_a_chat(store: Store) {
     let tenant = Tenant::new(&store).await;
     tenant.create_messages(1, [1]).await;
     assert_eq!(tenant.chats_count().await, 0);
@@ -212,7 +214,9 @@ pub async fn a_message_before_its_chat_is_kept_and_not_counted_as_a_chat(store: 
     assert_eq!(tenant.messages_count(1).await, 1);
 }
 
-pub async fn an_edit_or_delete_before_its_create_applies_once_the_create_arrives(store: Store) {
+pub(crate) async fn an_edit_or_delete_before_its_create_applies_once_the_create_arrives(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let (edited, deleted) = (tenant.message(1, 1), tenant.message(1, 2));
     tenant
@@ -235,7 +239,9 @@ pub async fn an_edit_or_delete_before_its_create_applies_once_the_create_arrives
     assert_eq!(tenant.messages_count(1).await, 1);
 }
 
-pub async fn a_second_number_for_a_uid_becomes_an_alias_and_its_stub_is_applied(store: Store) {
+pub(crate) async fn a_second_number_for_a_uid_becomes_an_alias_and_its_stub_is_applied(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let create = create_message(tenant.message(1, 1), "text");
     let second = CreateMessage {
@@ -270,7 +276,7 @@ pub async fn a_second_number_for_a_uid_becomes_an_alias_and_its_stub_is_applied(
 
 /// After a restore, a chat whose first create is still queued can be created again with another number. Clients may know
 /// both numbers.
-pub async fn a_chat_created_with_two_numbers_is_stored_under_both(store: Store) {
+pub(crate) async fn a_chat_created_with_two_numbers_is_stored_under_both(store: Store) {
     let tenant = Tenant::new(&store).await;
     let first = create_chat(tenant.chat(1));
     let again = CreateChat {
@@ -284,7 +290,7 @@ pub async fn a_chat_created_with_two_numbers_is_stored_under_both(store: Store) 
     assert_eq!(tenant.chats_count().await, 2);
 }
 
-pub async fn a_create_with_a_number_in_use_is_a_collision_and_changes_nothing(store: Store) {
+pub(crate) async fn a_create_with_a_number_in_use_is_a_collision_and_changes_nothing(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let first = tenant.create_messages(1, [1]).await;
     let other = create_message(tenant.message(1, 1), "other");
@@ -301,7 +307,7 @@ pub async fn a_create_with_a_number_in_use_is_a_collision_and_changes_nothing(st
     assert_eq!(tenant.messages_count(1).await, 1);
 }
 
-pub async fn a_create_with_the_uid_of_another_tenant_is_a_collision(store: Store) {
+pub(crate) async fn a_create_with_the_uid_of_another_tenant_is_a_collision(store: Store) {
     let (own, other) = (
         Tenant::with_chats(&store, 1).await,
         Tenant::with_chats(&store, 1).await,
@@ -318,7 +324,7 @@ pub async fn a_create_with_the_uid_of_another_tenant_is_a_collision(store: Store
     assert_eq!(own.messages_count(1).await, 1);
 }
 
-pub async fn nothing_is_stored_for_a_deleted_application(store: Store) {
+pub(crate) async fn nothing_is_stored_for_a_deleted_application(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.delete().await;
     let create = create_message(tenant.message(1, 1), "too late");

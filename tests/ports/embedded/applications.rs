@@ -1,9 +1,9 @@
 //! Conformance tests of `MemoryApplications`.
 
-use chat::adapters::memory_applications::MemoryApplications;
-use chat::adapters::sql::open_sqlite;
-use chat::conformance::{self, Store};
-use chat::ports::ApplicationRecords;
+use crate::conformance::{self, Store};
+use adapters::memory::applications::MemoryApplications;
+use adapters::sql::open_sqlite;
+use ports::ApplicationRecords;
 use std::sync::{Arc, OnceLock};
 
 macro_rules! promises {

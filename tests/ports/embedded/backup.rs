@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use crate::test_application::TestApplication;
-use chat::adapters::sql::{SqlStore, backup, open_sqlite};
-use chat::error::Error;
-use chat::model::{AppId, ChatKey, Millis, Number, Scope};
-use chat::ops::{counts, gaps};
-use chat::ports::{BlockRequest, GlobalReader, Sequences, Upkeep};
+use adapters::sql::{SqlStore, backup, open_sqlite};
+use model::error::Error;
+use model::{AppId, ChatKey, Millis, Number, Scope};
+use ops::{counts, gaps};
+use ports::{BlockRequest, GlobalReader, Sequences, Upkeep};
 use std::path::Path;
 
 async fn open(file: &Path) -> SqlStore {

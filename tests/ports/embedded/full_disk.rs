@@ -4,12 +4,12 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use crate::test_application::TestApplication;
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::error::Error;
-use chat::model::{ChatKey, Number, Scope};
-use chat::ops::counts;
-use chat::ops::persist::CommandResult;
-use chat::ports::{BlockRequest, GlobalReader, Sequences};
+use adapters::sql::{SqlStore, open_sqlite};
+use model::error::Error;
+use model::{ChatKey, Number, Scope};
+use ops::counts;
+use ops::persist::CommandResult;
+use ports::{BlockRequest, GlobalReader, Sequences};
 
 const SMALL: u32 = 120;
 const ROOMY: u32 = 100_000;

@@ -1,7 +1,7 @@
 //! Conformance tests of `MemoryLimiter`.
 
-use chat::adapters::memory_limiter::MemoryLimiter;
-use chat::conformance;
+use crate::conformance;
+use adapters::memory::limiter::MemoryLimiter;
 use std::sync::Arc;
 
 macro_rules! promises {
@@ -13,4 +13,4 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_limiter!(promises);
+crate::promises_of_limiter!(promises);

@@ -3,8 +3,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::sql::open_sqlite;
-use chat::error::Error;
+use adapters::sql::open_sqlite;
+use model::error::Error;
 use sqlx::{AnyConnection, Connection, Executor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

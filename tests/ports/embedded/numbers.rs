@@ -1,9 +1,9 @@
 //! Conformance tests of `MemoryNumbers` with blocks of several sizes, and of `SqlNumbers`, both on SQLite.
 
-use chat::adapters::memory_numbers::MemoryNumbers;
-use chat::adapters::sql::open_sqlite;
-use chat::conformance;
-use chat::ports::Numbers;
+use crate::conformance;
+use adapters::memory::numbers::MemoryNumbers;
+use adapters::sql::open_sqlite;
+use ports::Numbers;
 use std::sync::Arc;
 
 macro_rules! promises {
@@ -30,12 +30,12 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_numbers!(promises);
+crate::promises_of_numbers!(promises);
 promises!(@in remembering, 7, during_a_deletion_a_chat_counts_as_live_for_one_second);
 
 mod one_by_one {
     use super::*;
-    use chat::adapters::sql::SqlNumbers;
+    use adapters::sql::SqlNumbers;
 
     macro_rules! promises {
         ($($promise:ident),* $(,)?) => {
@@ -51,5 +51,5 @@ mod one_by_one {
         };
     }
 
-    chat::promises_of_numbers!(promises);
+    crate::promises_of_numbers!(promises);
 }

@@ -2,12 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::memory_queue::MemoryQueue;
-use chat::command::{Command, DeleteMessage, Envelope, Origin, Queue, VERSION};
-use chat::conformance::queue::{self, QueuePorts};
-use chat::error::{Error, Result};
-use chat::model::{AppId, ChatKey, Millis, Number, Rev};
-use chat::ports::{Publisher, Subscriber};
+use crate::conformance::queue::{self, QueuePorts};
+use adapters::memory::queue::MemoryQueue;
+use model::command::{Command, DeleteMessage, Envelope, Origin, Queue, VERSION};
+use model::error::{Error, Result};
+use model::{AppId, ChatKey, Millis, Number, Rev};
+use ports::{Publisher, Subscriber};
 use tokio::task::JoinHandle;
 
 macro_rules! promises {
@@ -19,7 +19,7 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_queue!(promises);
+crate::promises_of_queue!(promises);
 
 fn message(n: u64) -> Envelope {
     let chat = ChatKey {

@@ -2,16 +2,17 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::tantivy::TantivyIndex;
-use chat::conformance::{self, MemorySearch};
-use chat::error::Error;
-use chat::model::{AppId, ChatKey, Millis, Number, Uid};
-use chat::ops::search::words;
-use chat::ports::{Digest, IndexDocument, IndexEntry, IndexWrite, Search};
+use crate::conformance;
+use adapters::tantivy::TantivyIndex;
+use model::error::Error;
+use model::search::words;
+use model::{AppId, ChatKey, Millis, Number, Uid};
+use ports::{Digest, IndexDocument, IndexEntry, IndexWrite, Search};
 use proptest::prelude::*;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
+use testkit::memory_search::MemorySearch;
 
 macro_rules! promises {
     ($($promise:ident),* $(,)?) => {
@@ -31,7 +32,7 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_search!(promises);
+crate::promises_of_search!(promises);
 
 fn chat(app: i64, number: u64) -> ChatKey {
     ChatKey {

@@ -1,7 +1,7 @@
 //! Conformance tests of the store on SQLite, each with a database of its own.
 
-use chat::adapters::sql::open_sqlite;
-use chat::conformance::{self, Store};
+use crate::conformance::{self, Store};
+use adapters::sql::open_sqlite;
 
 macro_rules! promises {
     ($port:ident: $($promise:ident),* $(,)?) => {
@@ -18,4 +18,4 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_the_store!(promises);
+crate::promises_of_the_store!(promises);

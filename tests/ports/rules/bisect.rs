@@ -3,12 +3,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use crate::memory_rows::{ApplyOutcome, MemoryRows, REFUSED_CONTENT};
-use chat::command::{Command, CreateMessage, Queue};
-use chat::error::Error;
-use chat::model::{AppId, ChatKey, Content, Millis, Number, Uid};
-use chat::ops::persist::{CommandResult, store};
-use chat::rows::CommandOutcome;
+use super::memory_rows::{ApplyOutcome, MemoryRows, REFUSED_CONTENT};
+use model::command::{Command, CreateMessage, Queue};
+use model::error::Error;
+use model::rows::CommandOutcome;
+use model::{AppId, ChatKey, Content, Millis, Number, Uid};
+use ops::persist::{CommandResult, store};
 use proptest::prelude::*;
 
 const APP: i64 = 7;

@@ -2,18 +2,17 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::command::{Command, CreateMessage, Queue};
-use chat::conformance::MemorySearch;
-use chat::model::{
-    Access, AppId, ChatKey, Content, KeyId, MessageKey, Millis, Name, Number, Token, Uid,
+use adapters::sql::{SqlStore, open_sqlite};
+use model::command::{Command, CreateMessage, Queue};
+use model::{
+    Access, AppId, ChatKey, Content, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Token, Uid,
 };
-use chat::ops::{index, persist};
-use chat::ports::{Applications, Search};
-use chat::ports::{IndexDocument, IndexEntry, IndexWrite, KeyRecord, NewApplication};
+use ops::{index, persist};
+use ports::{Applications, IndexDocument, IndexEntry, IndexWrite, NewApplication, Search};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use testkit::memory_search::MemorySearch;
 
 const NOW: Millis = Millis::new(1_700_000_000_000);
 
@@ -26,7 +25,7 @@ fn uid(n: u8) -> Uid {
 }
 
 fn new_uid() -> Uid {
-    Uid::from_digest(chat::clock::random_bytes())
+    Uid::from_digest(model::clock::random_bytes())
 }
 
 fn application(app: AppId) -> NewApplication {

@@ -4,10 +4,10 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use async_trait::async_trait;
-use chat::error::{Error, Result};
-use chat::model::{Author, ChatKey, Content, MessageKey, Metadata, Name, Rev, State, Uid};
-use chat::ports::{Planner, Writer};
-use chat::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan};
+use model::error::{Error, Result};
+use model::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan};
+use model::{Author, ChatKey, Content, MessageKey, Metadata, Name, Rev, State, Uid};
+use ports::{Planner, Writer};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Mutex;
 
@@ -36,7 +36,7 @@ struct Inner {
 }
 
 impl MemoryRows {
-    pub(crate) fn with_application(app: chat::model::AppId) -> Self {
+    pub(crate) fn with_application(app: model::AppId) -> Self {
         let rows = Self::default();
         rows.inner
             .lock()

@@ -3,21 +3,21 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use crate::memory_rows::MemoryRows;
+use super::memory_rows::MemoryRows;
 use crate::test_application::create_application;
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::command::{
+use adapters::sql::{SqlStore, open_sqlite};
+use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
-use chat::error::Error;
-use chat::model::{
+use model::error::Error;
+use model::rows::CommandOutcome::{self, Applied, New, PreconditionFailed, Unchanged};
+use model::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, MessageRow, Plan};
+use model::{
     AppId, Author, ChatKey, Content, FieldRevs, Fingerprint, IfMatch, MessageKey, Metadata, Millis,
     Name, Number, Rev, State, Uid,
 };
-use chat::ops::persist;
-use chat::ports::{Upkeep, Writer};
-use chat::rows::CommandOutcome::{self, Applied, New, PreconditionFailed, Unchanged};
-use chat::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, MessageRow, Plan};
+use ops::persist;
+use ports::{Upkeep, Writer};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::{BTreeMap, BTreeSet};
@@ -215,7 +215,7 @@ fn apply_in_memory(commands: &[Command], sizes: &[usize], now: Millis) -> Memory
         let (batch, rest) = left.split_at(size);
         left = rest;
         let keys = persist::keys(batch);
-        let planner = |existing: &chat::rows::ExistingRows| persist::plan(batch, existing, now);
+        let planner = |existing: &model::rows::ExistingRows| persist::plan(batch, existing, now);
         let applied = rows.apply(&keys, &planner);
         let plan = futures::executor::block_on(applied).unwrap();
         assert_eq!(plan.outcomes.len(), batch.len());

@@ -8,7 +8,8 @@ mod proxy;
 mod rebuild;
 mod trust;
 
-use chat::conformance::{self, search::OpenedIndex};
+use crate::conformance;
+use crate::conformance::search::OpenedIndex;
 use index::TestIndex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_search!(promises);
+crate::promises_of_search!(promises);
 
 macro_rules! promises_of_two {
     ($($promise:ident),* $(,)?) => {
@@ -36,7 +37,7 @@ macro_rules! promises_of_two {
     };
 }
 
-chat::promises_of_rebuild!(promises_of_two);
+crate::promises_of_rebuild!(promises_of_two);
 
 async fn opened(index: &TestIndex) -> OpenedIndex {
     let index = Arc::new(index.open().await.with_check_interval(CHECK_INTERVAL));

@@ -6,13 +6,13 @@ macro_rules! on_both {
         mod mysql {
             $(#[tokio::test]
             async fn $test() {
-                super::$test(chat::conformance::servers::MYSQL).await;
+                super::$test(testkit::servers::MYSQL).await;
             })*
         }
         mod mariadb {
             $(#[tokio::test]
             async fn $test() {
-                super::$test(chat::conformance::servers::MARIADB).await;
+                super::$test(testkit::servers::MARIADB).await;
             })*
         }
     };

@@ -12,7 +12,7 @@ mod poison;
 mod topology;
 mod virtual_host;
 
-use chat::conformance::queue::{self, QueuePorts};
+use crate::conformance::queue::{self, QueuePorts};
 use virtual_host::in_virtual_host;
 
 macro_rules! promises {
@@ -27,4 +27,4 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_queue!(promises);
+crate::promises_of_queue!(promises);

@@ -10,9 +10,9 @@ mod replica;
 mod requirements;
 mod server;
 
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::redis::RedisServer;
-use chat::conformance::servers;
+use adapters::redis::RedisServer;
+use model::endpoint::{Endpoint, Trust};
+use testkit::servers;
 
 /// The shared server, with a key prefix that only one test uses. Dropping this deletes the keys with this prefix.
 struct Shared {

@@ -1,11 +1,11 @@
 //! The requests of the systems that this one replaces, written as their users send them. docs/api.md promises each of them.
 
 use super::TIMEOUT;
-use chat::conformance::skip::require_programs;
 use serde_json::Value;
 use std::process::Command;
 use testkit::addresses::Addresses;
 use testkit::eventually::eventually;
+use testkit::skip::require_programs;
 use tokio::task::spawn_blocking;
 
 /// The arguments of curl, the status of the response, and a part of its JSON. `$TOKEN` is that of the last application.

@@ -2,14 +2,14 @@
 //! without a restart.
 
 use crate::worker::system::{System, eventually, is_outcome_unknown};
+use adapters::Embedded;
 use async_trait::async_trait;
-use chat::backends::Embedded;
-use chat::error::{Error, Result};
-use chat::model::{ChatKey, MessageKey, Number, Uid};
-use chat::ops::counts;
-use chat::ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
-use chat::rows::{ExistingRows, Keys, Plan};
 use futures::future::join_all;
+use model::error::{Error, Result};
+use model::rows::{ExistingRows, Keys, Plan};
+use model::{ChatKey, MessageKey, Number, Uid};
+use ops::counts;
+use ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,14 +1,14 @@
 //! Normal use, through `Ops`, queue, worker, store and index.
 
 use crate::worker::system::{Chat, System, eventually, is_outcome_unknown};
-use chat::command::Queue;
-use chat::error::Error;
-use chat::metrics;
-use chat::model::{Content, Number};
-use chat::ops::{ChangeOptions, MessageEdit, counts};
-use chat::ports::Window;
 use futures::future::join_all;
+use model::command::Queue;
+use model::error::Error;
+use model::{Content, Number};
+use ops::{ChangeOptions, MessageEdit, counts};
+use ports::Window;
 use std::collections::BTreeSet;
+use telemetry::metrics;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_accepted_message_can_be_read_immediately() {

@@ -5,9 +5,9 @@
 //! is lost.
 
 use crate::worker::system::{Chat, System, eventually};
-use chat::error::Error;
-use chat::model::GapCause;
-use chat::ops::counts;
+use model::GapCause;
+use model::error::Error;
+use ops::counts;
 use std::path::Path;
 
 /// One run of the program: runs `task` in its own runtime, and drops the runtime afterwards.

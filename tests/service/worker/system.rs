@@ -1,13 +1,13 @@
 //! A complete system in one process and one directory: `Ops`, store, queue, index and worker, without HTTP.
 
-use chat::backends::{Embedded, EmbeddedSettings, open_embedded};
-use chat::command::Origin;
-use chat::error::{Error, Result};
-use chat::model::{Accepted, Content, IdempotencyKey, Message, Name, Number, TenantId};
-use chat::ops::{
+use adapters::{Embedded, EmbeddedSettings, open_embedded};
+use model::command::Origin;
+use model::error::{Error, Result};
+use model::{Accepted, Content, IdempotencyKey, Message, Name, Number, TenantId};
+use ops::{
     ChangeOptions, ChatEdit, Credential, MaybeStored, NewChat, NewMessage, Ops, SearchInput,
 };
-use chat::ports::{MessagePage, Sort, Window};
+use ports::{MessagePage, Sort, Window};
 use std::future::Future;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -19,6 +19,7 @@ const FOLD_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct System {
     pub(crate) embedded: Embedded,
+    ops: Ops,
     running: WorkerTasks,
 }
 
@@ -40,10 +41,18 @@ impl System {
         };
         let mut embedded = open_embedded(&settings).await.unwrap();
         change(&mut embedded);
-        let running = worker::start(&embedded.worker_ports, &embedded.dirty, FOLD_INTERVAL)
-            .await
-            .unwrap();
-        Self { embedded, running }
+        let running = worker::start(
+            &embedded.worker_ports,
+            embedded.take_overflow(),
+            FOLD_INTERVAL,
+        )
+        .await
+        .unwrap();
+        Self {
+            ops: Ops::new(embedded.ports.clone()),
+            embedded,
+            running,
+        }
     }
 
     /// Stops cleanly, like a process that gets a stop signal.
@@ -53,7 +62,7 @@ impl System {
     }
 
     pub(crate) fn ops(&self) -> &Ops {
-        &self.embedded.ops
+        &self.ops
     }
 
     /// Creates an application.

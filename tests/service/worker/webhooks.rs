@@ -2,10 +2,9 @@
 
 use crate::worker::system::{Chat, System, eventually};
 use async_trait::async_trait;
-use chat::clock;
-use chat::model::WebhookUrl;
-use chat::ops::live::{self, Event};
-use chat::ports::{WebhookClient, WebhookFailure, WebhookRequest};
+use model::{WebhookUrl, clock};
+use ops::live::{self, Event};
+use ports::{WebhookClient, WebhookFailure, WebhookRequest};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::future::pending;

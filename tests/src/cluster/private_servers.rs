@@ -1,8 +1,8 @@
 //! Servers that belong to a single test, which may kill, pause, wipe and restart them.
 
 use super::servers::Servers;
-use chat::conformance::private_server::PrivateServer;
-use chat::conformance::servers::{ELASTICSEARCH, MYSQL, RABBITMQ, RABBITMQ_MANAGEMENT, REDIS};
+use crate::private_server::PrivateServer;
+use crate::servers::{ELASTICSEARCH, MYSQL, RABBITMQ, RABBITMQ_MANAGEMENT, REDIS};
 use std::time::Duration;
 
 /// Timeout for connecting to Redis, and for each of its answers.

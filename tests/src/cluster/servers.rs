@@ -1,7 +1,7 @@
 //! The shared servers of `make stack-up`. Creates and removes namespaces on them with plain clients.
 
+use crate::servers as stack;
 use anyhow::{Context, Result};
-use chat::conformance::servers as stack;
 use serde_json::{Map, Value, json};
 use sqlx::{Connection, Executor, MySqlConnection, Row};
 use std::collections::BTreeSet;

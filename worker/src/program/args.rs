@@ -1,9 +1,9 @@
 //! The command line of `chat-worker`.
 
-use chat::command::Queue;
-use chat::config::Worker;
 use clap::builder::TypedValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use model::command::Queue;
+use process::settings::Worker;
 use std::time::Duration;
 
 /// Stores and indexes what chat-api accepted, and maintains the system: tables, topology, counts, gaps, search index and

@@ -2,13 +2,13 @@
 //! gaps.
 
 use crate::args::AuditArguments;
+use adapters::Cluster;
 use anyhow::{Result, bail};
-use chat::backends::Cluster;
-use chat::clock;
-use chat::ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
-use chat::ops::{counts, gaps};
-use chat::ports::Drift;
-use chat::rows::CountKey;
+use model::clock;
+use model::rows::CountKey;
+use ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
+use ops::{counts, gaps};
+use ports::Drift;
 use serde_json::json;
 use std::fmt::Write;
 
@@ -42,7 +42,7 @@ pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Resul
     } else {
         table(&report)?
     };
-    cli::print(&text)?;
+    process::print(&text)?;
     let differing = report.drifts.len() as u64 + report.index.differing + report.overdue;
     match (differing, arguments.repair) {
         (0, _) => Ok(()),

@@ -1,10 +1,10 @@
 //! `chat-worker dlq`: lists, shows, redrives and drops dead letters.
 
 use crate::args::{DeadLetterCommand, Selection};
+use adapters::Cluster;
+use adapters::rabbitmq::{DeadLetter, DeadLetterFilter};
 use anyhow::{Result, bail};
-use chat::adapters::rabbitmq::{DeadLetter, DeadLetterFilter};
-use chat::backends::Cluster;
-use chat::model::Millis;
+use model::Millis;
 use serde_json::{Value, json};
 use std::fmt::Write;
 
@@ -49,7 +49,7 @@ pub(crate) async fn run(cluster: &Cluster, command: DeadLetterCommand) -> Result
             format!("{dropped} dead letters were removed\n")
         }
     };
-    cli::print(&text)
+    process::print(&text)
 }
 
 fn unknown_id(id: &str) -> String {

@@ -12,9 +12,9 @@ mod reconcile;
 mod reindex;
 mod run;
 
+use adapters::{Cluster, ClusterSettings, open_cluster};
 use args::{Arguments, Command};
-use chat::backends::{Cluster, ClusterSettings, open_cluster};
-use chat::config::Servers;
+use model::endpoint::Servers;
 use std::process::ExitCode;
 
 /// For many small objects in several threads, mimalloc uses less memory and time than the system allocator.
@@ -27,11 +27,11 @@ const DATABASE_CONNECTIONS: u32 = 8;
 const NUMBER_BLOCK: u32 = 256;
 
 fn main() -> ExitCode {
-    cli::run(|Arguments { settings, command }| {
-        cli::start_logging(&settings.process)?;
+    process::run(|Arguments { settings, command }| {
+        process::start_logging(&settings.process)?;
         let servers = settings.servers.endpoints()?;
-        cli::warn_of_plaintext(&settings.servers);
-        cli::block_on(async {
+        process::warn_of_plaintext(&settings.servers);
+        process::block_on(async {
             match command {
                 Command::Run { role } => run::run(&settings, &servers, role).await,
                 Command::Topology => run::topology(&cluster(&servers)?).await,
@@ -49,7 +49,7 @@ fn main() -> ExitCode {
     })
 }
 
-fn cluster(servers: &Servers) -> chat::error::Result<Cluster> {
+fn cluster(servers: &Servers) -> model::error::Result<Cluster> {
     open_cluster(
         servers,
         ClusterSettings {

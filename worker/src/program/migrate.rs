@@ -2,11 +2,11 @@
 //! those that may have been given out since the backup.
 
 use crate::args::MigrateArguments;
+use adapters::mysql_settings;
+use adapters::sql::{self, DatabaseOwner, RaisedSequences};
 use anyhow::Result;
-use chat::adapters::sql::{self, DatabaseOwner, RaisedSequences};
-use chat::backends::mysql_settings;
-use chat::config::Servers;
-use chat::ops::retry::retry;
+use model::endpoint::Servers;
+use ports::retry::retry;
 
 pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> Result<()> {
     let mysql = mysql_settings(servers, 2);
@@ -29,5 +29,5 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
              Next: start the workers, then the API, and run `chat-worker reindex`.\n"
         ));
     }
-    cli::print(&text)
+    process::print(&text)
 }

@@ -2,10 +2,12 @@
 //! to do. Any number of these processes can run concurrently, and any of them can be killed at any time.
 
 use crate::args::ReconcileArguments;
+use adapters::Cluster;
 use anyhow::Result;
-use chat::backends::Cluster;
-use chat::ops::{counts, gaps, live};
-use chat::{clock, metrics, shutdown};
+use model::clock;
+use ops::{counts, gaps, live};
+use process::shutdown;
+use telemetry::metrics;
 
 pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) -> Result<()> {
     let stop = shutdown::on_signal()?;
@@ -15,14 +17,14 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
             result = pass(cluster) => result,
         };
         match (&result, arguments.every) {
-            (Ok(text), _) => cli::print(text)?,
+            (Ok(text), _) => process::print(text)?,
             (Err(error), Some(_)) => {
                 tracing::error!(%error, "the pass failed; the next one will continue its work")
             }
             (Err(_), None) => {}
         }
         if arguments.metrics {
-            cli::print(&metrics::render())?;
+            process::print(&metrics::render())?;
         }
         let Some(every) = arguments.every else {
             return result.map(drop);

@@ -1,11 +1,11 @@
 //! `chat-worker reindex`: builds a new search index next to the one in use, and shows the progress.
 
+use adapters::Cluster;
 use anyhow::Result;
-use chat::backends::Cluster;
-use chat::clock;
-use chat::ops::index::INDEXING_TIMEOUT;
-use chat::ops::reindex::{Progress, Step, rebuild};
 use indicatif::{ProgressBar, ProgressStyle};
+use model::clock;
+use ops::index::INDEXING_TIMEOUT;
+use ops::reindex::{Progress, Step, rebuild};
 
 const TEMPLATE: &str = "{msg:<10} [{bar:40}] {human_pos}/{human_len} messages, {eta} left";
 
@@ -33,7 +33,7 @@ pub(crate) async fn reindex(cluster: &Cluster) -> Result<()> {
     )
     .await?;
     bar.finish_and_clear();
-    cli::print(&format!(
+    process::print(&format!(
         "The search index {} is now in use and equals the database: {} messages in {} chats, {} rows written\n",
         rebuilt.name, rebuilt.messages, rebuilt.chats, rebuilt.rows_written
     ))

@@ -2,17 +2,18 @@
 //! `chat-worker topology`.
 
 use crate::args::Role;
+use adapters::Cluster;
+use adapters::webhook_client::HttpWebhookClient;
 use anyhow::{Context, Result};
-use chat::adapters::webhook_client::HttpWebhookClient;
-use chat::backends::Cluster;
-use chat::clock;
-use chat::command::Queue;
-use chat::config::{Servers, Worker};
-use chat::ops::index::INDEXING_TIMEOUT;
-use chat::ops::reindex;
-use chat::ops::retry::retry;
-use chat::ports::Rebuild;
-use chat::shutdown;
+use model::clock;
+use model::command::Queue;
+use model::endpoint::Servers;
+use ops::index::INDEXING_TIMEOUT;
+use ops::{Ops, reindex};
+use ports::Rebuild;
+use ports::retry::retry;
+use process::settings::Worker;
+use process::shutdown;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -24,10 +25,10 @@ const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Result<()> {
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
-    let admin_listener = cli::bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
+    let admin_listener = process::bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
     // The sampling rate has no effect: a worker never starts a trace, it only continues those of traced
     // requests.
-    cli::start_traces("chat-worker", servers, 1.0)?;
+    process::start_traces("chat-worker", servers, 1.0)?;
     let cluster = crate::cluster(servers)?;
     let queues: Vec<_> = role.queues().iter().map(|queue| queue.name()).collect();
     let sends_webhooks = role.sends_webhooks();
@@ -40,7 +41,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
         consumes_indexing.then(|| tokio::spawn(maintain_index(cluster.clone(), stop.clone())));
     let webhook_task = sends_webhooks.then(|| {
         let client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
-        let sender = cluster.ops.webhook_sender(client, api::event_json);
+        let sender = Ops::new(cluster.ports.clone()).webhook_sender(client, api::event_json);
         tokio::spawn(worker::send_webhooks(sender, stop.clone()))
     });
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());
@@ -131,5 +132,5 @@ async fn update_index(cluster: &Cluster) -> Result<()> {
 pub(crate) async fn topology(cluster: &Cluster) -> Result<()> {
     cluster.queue.declare().await?;
     retry(|| cluster.index.ensure()).await?;
-    cli::print("Exchanges, queues and the search index exist.\n")
+    process::print("Exchanges, queues and the search index exist.\n")
 }

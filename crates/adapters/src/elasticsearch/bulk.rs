@@ -3,8 +3,8 @@
 //! A bulk request is answered with 200 even if documents failed: only the status of each item counts (W26).
 
 use super::schema::{document, routing};
-use crate::error::{Error, Result};
-use crate::ports::IndexWrite;
+use model::error::{Error, Result};
+use ports::IndexWrite;
 use serde::Deserialize;
 use serde_json::json;
 use std::ops::Range;
@@ -105,8 +105,8 @@ pub(super) fn refused(kind: &str) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Millis, Number, Uid};
-    use crate::ports::{IndexDocument, IndexEntry};
+    use model::{AppId, Millis, Number, Uid};
+    use ports::{IndexDocument, IndexEntry};
 
     fn put(bytes: usize) -> IndexWrite {
         let number = Number::new(1).unwrap();

@@ -4,8 +4,8 @@
 //! returned in the order of their terms, page by page, and the server stops as soon as a page is full.
 
 use super::schema::{CHAT, HASH, NUMBER, chat_of, chat_term, version_of};
-use crate::model::{ChatKey, MessageKey, Number, Uid};
-use crate::ports::{Digest, IndexEntry};
+use model::{ChatKey, MessageKey, Number, Uid};
+use ports::{Digest, IndexEntry};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

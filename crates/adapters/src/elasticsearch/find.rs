@@ -8,9 +8,9 @@ use super::schema::{
     APP, AUTHOR, CHAT, CHAT_NUMBER, CREATED_AT, NUMBER, Vocabulary, chat_term, chat_words, owner,
     tenant_words,
 };
-use crate::model::{Millis, Number};
-use crate::ops::search::{MatchKind, Piece, Typos};
-use crate::ports::{Hit, Hits, Position, SearchRequest, Sort};
+use model::search::{MatchKind, Piece, Typos};
+use model::{Millis, Number};
+use ports::{Hit, Hits, Position, SearchRequest, Sort};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

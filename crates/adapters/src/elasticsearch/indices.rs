@@ -8,12 +8,12 @@
 use super::names::Names;
 use super::schema::{self, IndexMeta};
 use super::server::{REQUEST_TIMEOUT, Server};
-use crate::error::{Error, Result};
-use crate::model::Millis;
-use crate::ops::search::RULES_VERSION;
 use elasticsearch::indices::{
     IndicesCreateParts, IndicesDeleteParts, IndicesGetParts, IndicesPutMappingParts,
 };
+use model::Millis;
+use model::error::{Error, Result};
+use model::search::RULES_VERSION;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

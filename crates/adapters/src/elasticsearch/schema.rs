@@ -15,11 +15,11 @@
 //! The source is not stored: the contents of hits are read from the store, and an index is
 //! rebuilt from there.
 
-use crate::model::{AppId, ChatKey, Millis, Number};
-use crate::ops::search::RULES_VERSION;
-use crate::ports::{Digest, IndexDocument, IndexEntry, IndexWrite};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use model::search::RULES_VERSION;
+use model::{AppId, ChatKey, Millis, Number};
+use ports::{Digest, IndexDocument, IndexEntry, IndexWrite};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 

@@ -1,14 +1,14 @@
 //! The client for Elasticsearch: its settings, a timeout for every request, and errors that say what to check.
 
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
-use crate::model::InvalidValue;
 use elasticsearch::Elasticsearch;
 use elasticsearch::cert::{Certificate, CertificateValidation};
 use elasticsearch::http::Url;
 use elasticsearch::http::headers::{ACCEPT_ENCODING, HeaderValue};
 use elasticsearch::http::response;
 use elasticsearch::http::transport::{SingleNodeConnectionPool, TransportBuilder};
+use model::InvalidValue;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use secrecy::ExposeSecret;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

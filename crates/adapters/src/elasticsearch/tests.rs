@@ -3,10 +3,10 @@
 use super::bulk::{BulkResponse, Item};
 use super::compare::{CountResponse, DigestsResponse, EntriesResponse};
 use super::find::SearchResponse;
-use crate::conformance::mutated;
-use crate::model::{AppId, ChatKey, Number, TenantId};
-use crate::ops::search::Query;
-use crate::ports::{SearchRequest, Sort};
+use model::search::Query;
+use model::testing::mutated;
+use model::{AppId, ChatKey, Number};
+use ports::{SearchRequest, Sort};
 use proptest::prelude::*;
 
 const SEARCH: &str = r#"{"took":1,"timed_out":false,"hits":{"total":{"value":2,"relation":"eq"},"max_score":1.5,
@@ -22,7 +22,7 @@ const BULK: &str =
 
 fn request(chat: ChatKey) -> SearchRequest {
     SearchRequest {
-        tenant: TenantId::authenticated(chat.app),
+        tenant: model::testing::tenant(chat.app),
         chat: None,
         query: Query::parse("x").unwrap(),
         authors: Vec::new(),

@@ -1,10 +1,10 @@
 //! A cache of applications in memory, for a process that is the only user of its store. Entries are kept for ten seconds,
 //! because what an application uses of its quota changes without `invalidate`.
 
-use crate::error::Result;
-use crate::model::Token;
-use crate::ports::{ApplicationRecord, ApplicationRecords};
 use async_trait::async_trait;
+use model::Token;
+use model::error::Result;
+use ports::{ApplicationRecord, ApplicationRecords};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl ApplicationRecords for MemoryApplications {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Quota, Usage};
+    use model::{AppId, Quota, Usage};
     use std::sync::atomic::{AtomicU64, Ordering};
 
     /// An application that stores one message more each time it is read.

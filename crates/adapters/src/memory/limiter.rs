@@ -3,10 +3,10 @@
 //! The number of buckets is limited: if there are too many, the empty ones are removed, then the emptier
 //! half. Removing a bucket allows one extra burst, but never refuses a request that should be allowed.
 
-use crate::model::Millis;
-use crate::ops::limits::{self, Rate, Verdict};
-use crate::ports::Limiter;
 use async_trait::async_trait;
+use model::Millis;
+use model::rates::{self, Rate, Verdict};
+use ports::Limiter;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -60,14 +60,14 @@ fn take(
     now: Millis,
 ) -> Verdict {
     if let Some(tat) = tats.get_mut(bucket) {
-        let (verdict, after) = limits::take(*tat, rate, now);
+        let (verdict, after) = rates::take(*tat, rate, now);
         *tat = after;
         return verdict;
     }
     if tats.len() >= capacity {
         remove_buckets(tats, capacity, now);
     }
-    let (verdict, after) = limits::take(0, rate, now);
+    let (verdict, after) = rates::take(0, rate, now);
     tats.insert(bucket.into(), after);
     verdict
 }

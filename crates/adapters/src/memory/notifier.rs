@@ -1,7 +1,7 @@
 //! Notifications within one process: what has happened since a reader was last notified.
 
-use crate::ports::{ChangeNotifier, Notification};
 use async_trait::async_trait;
+use ports::{ChangeNotifier, Notification};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::Notify;
 
@@ -43,8 +43,8 @@ impl ChangeNotifier for MemoryNotifier {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Number, Signal, SignalKind, User};
     use futures::FutureExt;
+    use model::{AppId, Number, Signal, SignalKind, User};
 
     #[tokio::test]
     async fn an_application_that_changes_often_is_reported_once_and_every_signal_in_order() {

@@ -5,20 +5,18 @@
 //! given twice, and the rest of the old block is a gap. `close` returns unused numbers, so a clean stop
 //! leaves no gap.
 
-pub(in crate::adapters) mod claims;
+pub(crate) mod claims;
 
-use super::reserver::Reserver;
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::{ChatKey, Number, Scope, State, Uid};
-use crate::ports::{
-    BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences, UnusedNumbers,
-};
+use crate::reserver::Reserver;
 use async_trait::async_trait;
 use claims::{Claims, Seen};
+use model::error::{Error, Result};
+use model::{ChatKey, Number, Scope, State, Uid};
+use ports::{BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences, UnusedNumbers};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use telemetry::metrics;
 
 pub struct MemoryNumbers {
     sequences: Arc<dyn Sequences>,

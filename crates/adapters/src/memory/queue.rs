@@ -9,17 +9,16 @@ mod lane;
 
 pub use dirty::DirtyKeys;
 
-use crate::clock;
-use crate::command::{Command, Envelope, Queue};
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::Millis;
-use crate::ports::{DeadLetterReason, Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
 use async_trait::async_trait;
 use lane::Lane;
+use model::command::{Command, DeadLetterReason, Envelope, Queue};
+use model::error::{Error, Result};
+use model::{Millis, clock};
+use ports::{Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
+use telemetry::metrics;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 /// How long a publisher waits for its confirm before it reports `OutcomeUnknown`.

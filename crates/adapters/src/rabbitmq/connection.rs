@@ -5,13 +5,13 @@
 //! some attempts. Here a lost connection is dropped with all its channels, and its users start again on the
 //! next one, so there is a single way to recover from every failure.
 
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
-use crate::model::InvalidValue;
 use futures::StreamExt;
 use lapin::tcp::{RustlsConnector, RustlsConnectorConfig};
 use lapin::uri::AMQPUri;
 use lapin::{AsyncTcpStream, Connection, ConnectionProperties, Event};
+use model::InvalidValue;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use secrecy::ExposeSecret;
@@ -282,7 +282,7 @@ pub(super) fn describe(error: &lapin::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::adapters::endpoint::Trust;
+    use model::endpoint::Trust;
 
     fn broker(url: &str, plaintext: bool) -> Result<Broker> {
         let trust = Trust {

@@ -8,12 +8,12 @@ use super::dead_letter_headers::{self, DeadLetterHeaders};
 use super::message::{Outgoing, first_command};
 use super::topology::{COMMANDS, DEAD};
 use super::{CONNECTION_WAIT, RabbitQueue};
-use crate::command::{Command, DecodeError, Envelope};
-use crate::error::{Error, Result};
-use crate::ops::retry::retry;
 use lapin::message::BasicGetMessage;
 use lapin::options::{BasicAckOptions, BasicGetOptions, BasicNackOptions};
 use lapin::{BasicProperties, Channel};
+use model::command::{Command, DecodeError, Envelope};
+use model::error::{Error, Result};
+use ports::retry::retry;
 use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 

@@ -4,10 +4,10 @@
 //! absent for a while: absent means unknown, never 0.
 
 use super::topology::QUEUES;
-use crate::adapters::endpoint::Endpoint;
-use crate::adapters::http_client;
-use crate::error::{Error, Result};
-use crate::model::{InvalidValue, Millis};
+use crate::http_client;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
+use model::{InvalidValue, Millis};
 use secrecy::ExposeSecret;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -125,7 +125,7 @@ pub(super) fn last_idle(depths: &[Depth], now: Millis) -> Option<Millis> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conformance::mutated;
+    use model::testing::mutated;
     use proptest::prelude::*;
     use serde_json::{Value, json};
 

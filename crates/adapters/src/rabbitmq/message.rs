@@ -1,10 +1,10 @@
 //! The AMQP messages that carry commands. The body has one command per line, in the format of `command::encode`. Pure
 //! except for random ids.
 
-use crate::clock;
-use crate::command::{DecodeError, Envelope, decode};
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, LongString};
+use model::clock;
+use model::command::{DecodeError, Envelope, decode};
 use uuid::Uuid;
 
 /// The delivery mode of messages that survive a restart of the broker (W4).

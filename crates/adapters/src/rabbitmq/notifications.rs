@@ -4,8 +4,7 @@
 
 use super::RabbitQueue;
 use super::connection::{Link, describe};
-use crate::adapters::memory_notifier::MemoryNotifier;
-use crate::ports::{ChangeNotifier, Notification};
+use crate::memory::notifier::MemoryNotifier;
 use async_trait::async_trait;
 use futures::StreamExt;
 use lapin::options::{
@@ -14,6 +13,7 @@ use lapin::options::{
 };
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ExchangeKind};
+use ports::{ChangeNotifier, Notification};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{interval, sleep};

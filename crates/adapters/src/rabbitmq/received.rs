@@ -3,9 +3,9 @@
 use super::Inner;
 use super::dead_letter_headers::DeadLetterHeaders;
 use super::message::Outgoing;
-use crate::ops::retry::retry;
 use lapin::Channel;
 use lapin::options::{BasicAckOptions, BasicNackOptions};
+use ports::retry::retry;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::runtime::Handle;

@@ -5,11 +5,11 @@
 
 use super::connection::describe;
 use super::message::text;
-use crate::command::Queue;
-pub(super) use crate::command::{DEAD, SUSPECT, UNROUTED};
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ErrorKind, ExchangeKind};
+use model::command::Queue;
+pub(super) use model::command::{DEAD, SUSPECT, UNROUTED};
 
 /// The exchange for commands. The routing key is the name of the queue.
 pub(super) const COMMANDS: &str = "chat.cmd";

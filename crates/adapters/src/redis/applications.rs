@@ -18,13 +18,13 @@ mod cached_application;
 
 use super::RedisServer;
 use super::script::Script;
-use crate::adapters::batcher::{Batcher, group};
-use crate::error::Result;
-use crate::model::Token;
-use crate::ports::{ApplicationRecord, ApplicationRecords};
+use crate::batcher::{Batcher, group};
 use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::Token;
+use model::error::Result;
+use ports::{ApplicationRecord, ApplicationRecords};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};

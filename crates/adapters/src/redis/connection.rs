@@ -5,15 +5,15 @@
 //! for its backoff.
 
 use super::PART;
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
-use crate::model::InvalidValue;
 use ::redis::aio::MultiplexedConnection;
 use ::redis::io::tcp::TcpSettings;
 use ::redis::{
     AsyncConnectionConfig, Client, Cmd, ErrorKind, FromRedisValue, IntoConnectionInfo, RedisError,
     RedisResult, ScriptInvocation, ServerErrorKind, TlsCertificates,
 };
+use model::InvalidValue;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use secrecy::ExposeSecret;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

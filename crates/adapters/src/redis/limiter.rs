@@ -6,12 +6,12 @@
 
 use super::RedisServer;
 use super::script::Script;
-use crate::adapters::batcher::{Batcher, group};
-use crate::adapters::memory_limiter::MemoryLimiter;
-use crate::model::Millis;
-use crate::ops::limits::{self, Rate, Verdict};
-use crate::ports::Limiter;
+use crate::batcher::{Batcher, group};
+use crate::memory::limiter::MemoryLimiter;
 use async_trait::async_trait;
+use model::Millis;
+use model::rates::{self, Rate, Verdict};
+use ports::Limiter;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{LazyLock, Mutex, MutexGuard};
 
@@ -100,7 +100,7 @@ impl RedisLimiter {
             let bucket = buckets.get(*name)?;
             let age_ms = now.get() - bucket.asked_at.get();
             let max_uncounted = rate.burst() / UNCOUNTED_SHARE / u64::from(self.replicas);
-            let (verdict, tat_us) = limits::take(bucket.tat_us, *rate, now);
+            let (verdict, tat_us) = rates::take(bucket.tat_us, *rate, now);
             let asks = !(0..MAX_AGE_MS).contains(&age_ms)
                 || bucket.uncounted >= max_uncounted
                 || !verdict.allowed;

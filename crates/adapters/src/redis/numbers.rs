@@ -1,4 +1,4 @@
-//! Takes numbers from blocks that are reserved in SQL and handed out by scripts inside Redis (chat/tests/models/fenced_numbers.rs).
+//! Takes numbers from blocks that are reserved in SQL and handed out by scripts inside Redis (tests/models/fenced_numbers.rs).
 //! Only SQL decides which numbers are free. Each record in Redis contains the `fencing_token` with which it was written
 //! (`Script::fenced`), and a record with another one is not trusted.
 
@@ -6,20 +6,19 @@ mod answer;
 
 use super::script::Script;
 use super::{PART, RedisServer};
-use crate::adapters::batcher::{Batcher, group};
-use crate::adapters::reserver::Reserver;
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::{ChatKey, Number, Scope, State, Uid};
-use crate::ops::retry::PAUSES;
-use crate::ops::turns::Turns;
-use crate::ports::{BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences};
+use crate::batcher::{Batcher, group};
+use crate::reserver::Reserver;
 use answer::{Answer, Lease};
 use async_trait::async_trait;
 use backon::Retryable;
+use model::error::{Error, Result};
+use model::{ChatKey, Number, Scope, State, Uid, clock};
+use ports::retry::PAUSES;
+use ports::turns::Turns;
+use ports::{BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
+use telemetry::metrics;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::task::TaskTracker;

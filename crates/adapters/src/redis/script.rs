@@ -1,8 +1,8 @@
 //! Lua scripts that run inside Redis, and how they are called.
 
 use super::RedisServer;
-use crate::error::Result;
 use ::redis::{FromRedisValue, ScriptInvocation, ToRedisArgs};
+use model::error::Result;
 
 pub(super) struct Script(::redis::Script);
 

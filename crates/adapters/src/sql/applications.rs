@@ -5,13 +5,15 @@ use super::keys::signed;
 use super::list::{ListQuery, page};
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{Access, Application, KeyId, Millis, Name, Page, Quota, TenantId, Token, Usage};
-use crate::ports::{
-    ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation, KeyRecord,
+use async_trait::async_trait;
+use model::error::Result;
+use model::{
+    Access, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage,
+};
+use ports::{
+    ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     NewApplication,
 };
-use async_trait::async_trait;
 use sqlx::any::AnyRow;
 
 /// The columns that `application` reads from `applications a`. The same statement counts the chats (I6).

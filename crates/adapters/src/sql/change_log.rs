@@ -9,13 +9,13 @@ use super::keys::{bind_chat_key, signed};
 use super::list::{ListQuery, skip_damaged};
 use super::reader::chat_columns;
 use super::statement::{any_of, placeholders, select_chunks};
-use crate::error::Result;
-use crate::model::{
+use async_trait::async_trait;
+use model::error::Result;
+use model::{
     AppId, Change, ChangedObject, ChatKey, DeletedObject, EventId, LoggedChange, MessageKey,
     Millis, State,
 };
-use crate::ports::ChangeLog;
-use async_trait::async_trait;
+use ports::ChangeLog;
 use std::collections::{BTreeSet, HashMap};
 
 /// The changes of one transaction.

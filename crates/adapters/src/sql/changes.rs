@@ -7,11 +7,10 @@
 use super::decode::ColumnReader;
 use super::statement::{insert, insert_chunks, select_chunks};
 use super::{SqlStore, Tx};
-use crate::clock;
-use crate::error::Result;
-use crate::model::{AppId, Change, ChangeKind, Millis, Number, User};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::error::Result;
+use model::{AppId, Change, ChangeKind, Millis, Number, User, clock};
 use std::collections::BTreeMap;
 
 /// Must be the last thing that a transaction writes: until the commit, no other one can change these applications.

@@ -1,12 +1,12 @@
 //! Decodes result rows into the types of `rows` and `model`.
 
-use crate::error::{Error, Result};
-use crate::model::{
+use model::error::{Error, Result};
+use model::rows::{ChatRow, Count, CountKey, MessageRow};
+use model::{
     AppId, Author, Chat, ChatKey, Content, EventId, Fingerprint, Gap, GapCause, Message,
     MessageKey, Metadata, Millis, Name, Number, Rev, Scope, State, Token, Uid,
 };
-use crate::ports::StoredRequest;
-use crate::rows::{ChatRow, Count, CountKey, MessageRow};
+use ports::StoredRequest;
 use sqlx::any::AnyRow;
 use sqlx::{Any, Decode, Row, Type};
 

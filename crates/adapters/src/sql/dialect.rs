@@ -1,6 +1,6 @@
 //! The differences between databases: SQL fragments and the meaning of errors.
 
-use crate::error::Error;
+use model::error::Error;
 
 pub(super) struct Dialect {
     /// Starts a transaction that reads one snapshot.

@@ -3,9 +3,9 @@
 use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES, counted_columns};
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{Query, Tx};
-use crate::error::Result;
-use crate::model::AppId;
-use crate::rows::{Count, CountKey};
+use model::AppId;
+use model::error::Result;
+use model::rows::{Count, CountKey};
 use std::collections::BTreeMap;
 
 /// Ledger rows deleted by one statement.

@@ -4,9 +4,9 @@ use super::decode::ColumnReader;
 use super::keys::signed;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{Gap, Millis, Number, Scope};
-use crate::ports::Explanation;
+use model::error::Result;
+use model::{Gap, Millis, Number, Scope};
+use ports::Explanation;
 use sqlx::any::AnyRow;
 
 /// Gaps checked in one step of `trim_gaps`.
@@ -275,7 +275,7 @@ fn remaining_parts(gap: &Gap, stored: &[u64]) -> Vec<Gap> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::GapCause;
+    use model::GapCause;
 
     fn gap(from: u64, to: u64) -> Gap {
         let number = |n| Number::new(n).unwrap();

@@ -8,11 +8,11 @@ use super::list::{KeyedRow, ListQuery, keys_only, page};
 use super::reader::chat_columns;
 use super::window::count_fitting;
 use super::{Query, SqlStore};
-use crate::error::Result;
-use crate::model::{Chat, ChatKey, Message, MessageKey, Page, State, Token};
-use crate::ops::search::{fold, words};
-use crate::ports::{Digest, GlobalReader, IndexDocument, IndexEntry, IndexWrite};
 use async_trait::async_trait;
+use model::error::Result;
+use model::search::{fold, words};
+use model::{Chat, ChatKey, Message, MessageKey, Page, State, Token};
+use ports::{Digest, GlobalReader, IndexDocument, IndexEntry, IndexWrite};
 use std::fmt::Debug;
 
 /// Rows read at a time for the digests.

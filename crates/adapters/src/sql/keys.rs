@@ -1,7 +1,7 @@
 //! The conditions that select a row by its primary key, and the values to bind to them.
 
 use super::Query;
-use crate::model::{ChatKey, MessageKey, Rev};
+use model::{ChatKey, MessageKey, Rev};
 
 pub(super) const CHAT_KEY: &str = "app_id = ? AND number = ?";
 pub(super) const MESSAGE_KEY: &str = "app_id = ? AND chat_number = ? AND number = ?";

@@ -3,10 +3,10 @@
 use super::decode::ColumnReader;
 use super::tx::{Session, Tx};
 use super::{Query, SqlStore};
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::Page;
+use model::Page;
+use model::error::{Error, Result};
 use std::fmt::Debug;
+use telemetry::metrics;
 
 /// What a list selects, and how a row is decoded.
 pub(super) struct ListQuery<'a, K, T> {

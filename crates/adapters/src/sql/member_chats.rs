@@ -9,8 +9,8 @@ use super::list::{ListQuery, page, skip_damaged};
 use super::reader::chat_columns;
 use super::statement::{any_of, select_chunks};
 use super::{Query, Tx};
-use crate::error::Result;
-use crate::model::{Chat, ChatKey, MemberChat, Message, MessageKey, Number, Page, TenantId, User};
+use model::error::Result;
+use model::{Chat, ChatKey, MemberChat, Message, MessageKey, Number, Page, TenantId, User};
 use std::collections::HashMap;
 
 /// The newest rows of a chat among which its last message and the unread ones are looked for.

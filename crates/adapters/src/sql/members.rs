@@ -6,10 +6,10 @@ use super::decode::{ColumnReader, damaged};
 use super::member_chats::chats_of_member;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
-use crate::error::{Error, Result};
-use crate::model::{Change, ChangeKind, Member, MemberChat, Number, Page, TenantId, User};
-use crate::ports::Members;
 use async_trait::async_trait;
+use model::error::{Error, Result};
+use model::{Change, ChangeKind, Member, MemberChat, Number, Page, TenantId, User};
+use ports::Members;
 use sqlx::any::AnyRow;
 use std::collections::HashMap;
 

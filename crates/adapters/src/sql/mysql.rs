@@ -14,9 +14,9 @@ use super::dialect::Dialect;
 use super::pool::{CONNECT_TIMEOUT, PROBE_DELAY};
 use super::tx::with_timeout;
 use super::{Backend, SqlStore};
-use crate::adapters::batcher::Batcher;
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
+use crate::batcher::Batcher;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use secrecy::ExposeSecret;
 use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
 use sqlx::{ConnectOptions, Connection, Executor};
@@ -136,7 +136,7 @@ fn options(settings: &MysqlSettings) -> Result<AnyConnectOptions> {
     sqlx::any::install_default_drivers();
     let invalid = |problem: &str| {
         let fix = "write mysql://user:password@host:port/database";
-        Error::invalid("address", crate::model::InvalidValue::new(problem, fix))
+        Error::invalid("address", model::InvalidValue::new(problem, fix))
     };
     let mut options = AnyConnectOptions::from_str(endpoint.url.expose_secret())
         .map_err(|_| invalid("the address of the database is not a URL"))?;

@@ -9,15 +9,15 @@
 
 use super::SqlStore;
 use super::sequences::next_number;
-use crate::adapters::memory_numbers::claims::{Claims, Seen};
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::{ChatKey, Number, Scope, State, Uid};
-use crate::ops::retry::retry;
-use crate::ports::{IdempotencyClaim, NumberGrant, Numbers, Sequences};
+use crate::memory::numbers::claims::{Claims, Seen};
 use async_trait::async_trait;
+use model::error::{Error, Result};
+use model::{ChatKey, Number, Scope, State, Uid};
+use ports::retry::retry;
+use ports::{IdempotencyClaim, NumberGrant, Numbers, Sequences};
 use std::collections::HashMap;
 use std::sync::Mutex;
+use telemetry::metrics;
 
 pub struct SqlNumbers {
     store: SqlStore,

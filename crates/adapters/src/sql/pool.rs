@@ -4,8 +4,8 @@
 
 use super::Backend;
 use super::tx::{Session, timed_out};
-use crate::error::{Error, Result};
 use futures::future::BoxFuture;
+use model::error::{Error, Result};
 use sqlx::pool::PoolConnection;
 use sqlx::{Any, AnyPool};
 use std::time::Duration;

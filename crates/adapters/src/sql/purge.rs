@@ -7,10 +7,10 @@ use super::keys::bind_chat_key;
 use super::statement::{any_of, placeholders, select_chunks};
 use super::writer::write_ledger;
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{AppId, ChatKey, MessageKey, Millis, Number};
-use crate::ports::Purged;
-use crate::rows::{Count, CountKey, LedgerEntry};
+use model::error::Result;
+use model::rows::{Count, CountKey, LedgerEntry};
+use model::{AppId, ChatKey, MessageKey, Millis, Number};
+use ports::Purged;
 use std::collections::{BTreeMap, BTreeSet};
 
 const BY_APP: &str = "app_id = ?";

@@ -11,12 +11,12 @@ use super::list::{ListQuery, page, skip_damaged};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::window::page_of_messages;
 use super::{Backend, Query, SqlStore};
-use crate::error::{Error, Result};
-use crate::model::{
+use async_trait::async_trait;
+use model::error::{Error, Result};
+use model::{
     AppId, Chat, ChatKey, Gap, Message, MessageKey, Number, Page, Rev, Scope, State, TenantId, Uid,
 };
-use crate::ports::{Lookup, MessagePage, Reader, StoredRequest, Window};
-use async_trait::async_trait;
+use ports::{Lookup, MessagePage, Reader, StoredRequest, Window};
 use sqlx::AnyPool;
 use std::collections::HashMap;
 use std::time::Duration;

@@ -4,8 +4,8 @@
 use super::decode::ColumnReader;
 use super::statement::insert;
 use super::{Query, Tx};
-use crate::error::Result;
-use crate::model::{Millis, Scope};
+use model::error::Result;
+use model::{Millis, Scope};
 
 /// When the last change before the backup was made; NULL in an empty database.
 const LAST_CHANGE: &str = "SELECT MAX(at) FROM (SELECT MAX(updated_at) AS at FROM applications \

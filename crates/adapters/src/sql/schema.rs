@@ -7,8 +7,8 @@
 
 use super::SqlStore;
 use super::decode::ColumnReader;
-use crate::adapters::endpoint::RUN_MIGRATE;
-use crate::error::{Error, Result};
+use model::endpoint::RUN_MIGRATE;
+use model::error::{Error, Result};
 
 /// The last migration that this program contains. The program needs it.
 pub(super) const SCHEMA: i64 = 2;

@@ -4,10 +4,10 @@ use super::decode::{ColumnReader, damaged, stored_request};
 use super::restore::lost_numbers;
 use super::statement::insert;
 use super::{SqlStore, Tx};
-use crate::error::{Error, Result};
-use crate::model::{Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
-use crate::ports::{Block, BlockRequest, Sequences, StoredRequest, UnusedNumbers};
 use async_trait::async_trait;
+use model::error::{Error, Result};
+use model::{Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
+use ports::{Block, BlockRequest, Sequences, StoredRequest, UnusedNumbers};
 use sqlx::any::AnyRow;
 
 #[async_trait]

@@ -7,9 +7,9 @@ mod dialect;
 
 use super::restore::{RaisedSequences, raise_every_sequence};
 use super::{Backend, SqlStore};
-use crate::clock;
-use crate::error::{Error, Result};
 use dialect::SQLITE;
+use model::clock;
+use model::error::{Error, Result};
 use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
 use sqlx::migrate::{MigrateError, Migrator};
 use sqlx::{AnyConnection, AnyPool, Connection, Executor};
@@ -17,7 +17,7 @@ use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
-static MIGRATIONS: Migrator = sqlx::migrate!("../migrations/sqlite");
+static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/sqlite");
 
 const READERS: u32 = 4;
 
@@ -128,7 +128,6 @@ impl SqlStore {
     }
 
     /// Limits the size of the file to `pages`, for tests of a full disk.
-    #[cfg(feature = "conformance")]
     pub async fn set_max_pages(&self, pages: u32) -> Result<()> {
         let mut conn = self
             .writes

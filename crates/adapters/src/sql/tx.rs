@@ -5,7 +5,7 @@
 //! answer to another statement or an old snapshot, or write into a transaction that is not its own.
 
 use super::{Backend, Query};
-use crate::error::Result;
+use model::error::Result;
 use sqlx::any::AnyRow;
 use sqlx::pool::PoolConnection;
 use sqlx::{Any, AssertSqlSafe, Executor};

@@ -10,11 +10,11 @@ use super::list::keys_only;
 use super::purge::{orphans_sql, purge, remove, remove_old};
 use super::reader::exact_sum;
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{AppId, MessageKey, Millis, Scope};
-use crate::ports::{Audit, Drift, Explanation, Purged, Upkeep, Watermark};
-use crate::rows::{Count, CountKey};
 use async_trait::async_trait;
+use model::error::Result;
+use model::rows::{Count, CountKey};
+use model::{AppId, MessageKey, Millis, Scope};
+use ports::{Audit, Drift, Explanation, Purged, Upkeep, Watermark};
 use sqlx::any::AnyRow;
 
 #[async_trait]

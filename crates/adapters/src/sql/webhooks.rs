@@ -7,12 +7,12 @@ use super::keys::signed;
 use super::list::skip_damaged;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{
+use async_trait::async_trait;
+use model::error::Result;
+use model::{
     Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
 };
-use crate::ports::{LeasedWebhook, Webhooks};
-use async_trait::async_trait;
+use ports::{LeasedWebhook, Webhooks};
 
 /// The columns that `webhook` reads from `webhooks w`.
 const WEBHOOK: &str = "w.uid, w.url, w.last, w.mark, w.enabled, w.test_requested, w.failures, w.failing_since, \

@@ -4,10 +4,10 @@ use super::decode::{ColumnReader, MESSAGE_COLUMNS, live_message};
 use super::keys::signed;
 use super::list::{KeyedRow, ListQuery};
 use super::{Query, Tx};
-use crate::error::Result;
-use crate::model::{ChatKey, Message, MessageKey, Number, Scope};
-use crate::ports::{MessagePage, Window};
-use crate::rows::MessageRow;
+use model::error::Result;
+use model::rows::MessageRow;
+use model::{ChatKey, Message, MessageKey, Number, Scope};
+use ports::{MessagePage, Window};
 use sqlx::any::AnyRow;
 
 /// How many windows of rows one page may read until it is full, if many messages are deleted.

@@ -13,13 +13,13 @@ use super::keys::{
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{Query, SqlStore, Tx};
-use crate::error::Result;
-use crate::model::{ChatKey, Content, MessageKey, Number, Rev, Scope};
-use crate::ports::{Planner, Writer};
-use crate::rows::{
+use async_trait::async_trait;
+use model::error::Result;
+use model::rows::{
     ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition,
 };
-use async_trait::async_trait;
+use model::{ChatKey, Content, MessageKey, Number, Rev, Scope};
+use ports::{Planner, Writer};
 use std::collections::BTreeSet;
 
 #[async_trait]

@@ -4,8 +4,8 @@
 //! use does not grow with the index.
 
 use super::schema::{Columns, Fields, chat_of};
-use crate::model::{ChatKey, MessageKey, Uid};
-use crate::ports::{Digest, IndexEntry};
+use model::{ChatKey, MessageKey, Uid};
+use ports::{Digest, IndexEntry};
 use std::collections::BinaryHeap;
 use tantivy::postings::SegmentPostings;
 use tantivy::schema::IndexRecordOption;

@@ -1,7 +1,7 @@
 //! Opens and creates the directory of an index, and keeps one that was built by older rules.
 
 use super::schema::Fields;
-use crate::ops::search::RULES_VERSION;
+use model::search::RULES_VERSION;
 use std::path::{Path, PathBuf};
 use tantivy::directory::MmapDirectory;
 use tantivy::store::Compressor;
@@ -91,7 +91,7 @@ mod tests {
     use super::super::TantivyIndex;
     use super::super::find::tests::{message, request};
     use super::*;
-    use crate::ports::Search;
+    use ports::Search;
 
     #[tokio::test]
     async fn an_index_by_older_rules_answers_until_the_new_one_is_complete() {

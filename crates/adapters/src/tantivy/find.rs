@@ -6,9 +6,9 @@
 
 use super::schema::{CHAT_NUMBER, CREATED_AT, Fields, NUMBER, Vocabulary};
 use super::typos::typos;
-use crate::model::{Millis, Number};
-use crate::ops::search::{MatchKind, Piece};
-use crate::ports::{Hit, Hits, Position, SearchRequest, Sort};
+use model::search::{MatchKind, Piece};
+use model::{Millis, Number};
+use ports::{Hit, Hits, Position, SearchRequest, Sort};
 use std::ops::Bound;
 use tantivy::collector::sort_key::{SortBySimilarityScore, SortByStaticFastValue};
 use tantivy::collector::{Count, TopDocs};
@@ -301,9 +301,9 @@ impl Bm25StatisticsProvider for ScopeStatistics<'_> {
 pub(super) mod tests {
     use super::super::TantivyIndex;
     use super::*;
-    use crate::model::{AppId, TenantId, Uid};
-    use crate::ops::search;
-    use crate::ports::{IndexDocument, IndexEntry, IndexWrite, Search};
+    use model::search;
+    use model::{AppId, Uid};
+    use ports::{IndexDocument, IndexEntry, IndexWrite, Search};
 
     pub(in super::super) fn message(app: i64, number: u64, text: &str) -> IndexWrite {
         let number = Number::new(number).unwrap();
@@ -325,7 +325,7 @@ pub(super) mod tests {
 
     pub(in super::super) fn request(app: i64, chat: Option<u64>, query: &str) -> SearchRequest {
         SearchRequest {
-            tenant: TenantId::authenticated(AppId::from_stored(app)),
+            tenant: model::testing::tenant(AppId::from_stored(app)),
             chat: chat.and_then(Number::new),
             query: search::Query::parse(query).unwrap(),
             authors: Vec::new(),

@@ -9,10 +9,10 @@
 //! A removed message stays as a tombstone: a document with only a uid and an order. Searches do not find
 //! it, but an older write that arrives late is compared with it and ignored.
 
-use crate::model::{AppId, ChatKey, Millis, Number, Uid};
-use crate::ports::{IndexDocument, IndexEntry, IndexWrite, Position};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use model::{AppId, ChatKey, Millis, Number, Uid};
+use ports::{IndexDocument, IndexEntry, IndexWrite, Position};
 use tantivy::schema::{
     FAST, Field, INDEXED, IndexRecordOption, STRING, Schema, TantivyDocument, TextFieldIndexing,
     TextOptions,

@@ -3,8 +3,8 @@
 //! A Levenshtein automaton walks the term dictionary, so only similar words are visited.
 
 use super::schema::Vocabulary;
-use crate::ops::search::{Piece, Typos};
 use levenshtein_automata::{DFA, Distance, LevenshteinAutomatonBuilder, SINK_STATE};
+use model::search::{Piece, Typos};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use tantivy::{Searcher, Term};
@@ -122,8 +122,8 @@ mod tests {
     use super::super::TantivyIndex;
     use super::super::find::tests::{message, request};
     use super::*;
-    use crate::ops::search::distance;
-    use crate::ports::Search;
+    use model::search::distance;
+    use ports::Search;
     use proptest::prelude::*;
 
     #[tokio::test]

@@ -4,8 +4,8 @@
 //! because there is only one writer, and everything it wrote before is committed and visible to the lookup.
 
 use super::schema::{Fields, ORDER};
-use crate::model::Uid;
-use crate::ports::IndexWrite;
+use model::Uid;
+use ports::IndexWrite;
 use std::collections::HashMap;
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
 use tantivy::schema::IndexRecordOption;
@@ -169,8 +169,8 @@ fn stored_orders(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Number};
-    use crate::ports::IndexEntry;
+    use model::{AppId, Number};
+    use ports::IndexEntry;
 
     fn removal(uid: u8, version: u64) -> IndexWrite {
         let number = Number::new(1).unwrap();

@@ -1,8 +1,8 @@
 //! Tests of encoding and decoding queued commands, including malformed ones.
 
 use super::*;
-use crate::conformance::mutated;
-use crate::model::FieldRevs;
+use crate::FieldRevs;
+use crate::testing::mutated;
 use proptest::prelude::*;
 
 fn edit(name: Option<Option<Name>>) -> Envelope {

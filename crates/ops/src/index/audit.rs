@@ -8,9 +8,9 @@
 
 use super::ROWS_PER_BATCH;
 use super::digests::DigestReader;
-use crate::error::Result;
-use crate::model::{ChatKey, MessageKey, Uid};
-use crate::ports::{GlobalReader, IndexEntry, IndexWrite, Search};
+use model::error::Result;
+use model::{ChatKey, MessageKey, Uid};
+use ports::{GlobalReader, IndexEntry, IndexWrite, Search};
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 

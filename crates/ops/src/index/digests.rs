@@ -1,8 +1,8 @@
 //! Reads the digests of store and index side by side, page by page, in the order of their chats.
 
-use crate::error::Result;
-use crate::model::ChatKey;
-use crate::ports::{Digest, GlobalReader, Search};
+use model::ChatKey;
+use model::error::Result;
+use ports::{Digest, GlobalReader, Search};
 use std::collections::VecDeque;
 
 const CHATS_PER_PAGE: u32 = 1_000;

@@ -1,10 +1,8 @@
 //! Events: changes from the log, each with the object as readers see it now.
 
-use crate::error::Result;
-use crate::model::{
-    AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number,
-};
-use crate::ports::ChangeLog;
+use model::error::Result;
+use model::{AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number};
+use ports::ChangeLog;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};

@@ -2,15 +2,14 @@
 
 use super::event::{Events, read};
 use super::window::Window;
-use crate::clock;
-use crate::error::Result;
-use crate::metrics;
-use crate::model::{AppId, EventId, Number, Signal, SignalKind, User};
-use crate::ports::ChangeLog;
+use model::error::Result;
+use model::{AppId, EventId, Number, Signal, SignalKind, User, clock};
+use ports::ChangeLog;
 use std::collections::HashMap;
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use telemetry::metrics;
 use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep};
 

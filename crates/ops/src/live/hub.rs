@@ -1,9 +1,9 @@
 //! The feeds of all applications that have readers in this process.
 
 use super::feed::Feed;
-use crate::error::Result;
-use crate::model::{AppId, EventId};
-use crate::ports::{ChangeLog, ChangeNotifier, Notification};
+use model::error::Result;
+use model::{AppId, EventId};
+use ports::{ChangeLog, ChangeNotifier, Notification};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
@@ -25,7 +25,7 @@ const READING_MEMBERS: usize = 8;
 pub(crate) struct Hub {
     pub(super) log: Arc<dyn ChangeLog>,
     pub(super) catching_up: Semaphore,
-    pub(super) reading_members: Arc<Semaphore>,
+    pub(crate) reading_members: Arc<Semaphore>,
     notifier: Arc<dyn ChangeNotifier>,
     feeds: Mutex<HashMap<AppId, OpenFeed>>,
     /// Started with the first reader.

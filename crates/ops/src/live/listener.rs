@@ -4,8 +4,8 @@ use super::event::{Event, Events, MAX_READER_BYTES, read_objects};
 use super::feed::{Feed, RETRY_PAUSE};
 use super::hub::{Hub, MAX_BEHIND};
 use super::membership::{InChat, Membership};
-use crate::error::Result;
-use crate::model::{AppId, EventId, Signal};
+use model::error::Result;
+use model::{AppId, EventId, Signal};
 use std::future::pending;
 use std::sync::Arc;
 use tokio::sync::broadcast::error::RecvError;
@@ -63,7 +63,7 @@ impl Listener {
         }
     }
 
-    pub(super) fn of_user(self, membership: Membership) -> Self {
+    pub(crate) fn of_user(self, membership: Membership) -> Self {
         Self {
             membership: Some(membership),
             ..self

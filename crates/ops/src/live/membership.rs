@@ -1,9 +1,9 @@
 //! Selects the events that a user may see: those of chats of which the user is a member now, from the time of joining.
 
 use super::event::Event;
-use crate::error::Result;
-use crate::model::{ChangedObject, LoggedChange, Number, TenantId, User};
-use crate::ports::Members;
+use model::error::Result;
+use model::{ChangedObject, LoggedChange, Number, TenantId, User};
+use ports::Members;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 /// seen every event of a member, so it needs no other information.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(4);
 
-pub(super) struct Membership {
+pub(crate) struct Membership {
     members: Arc<dyn Members>,
     /// Limits how many readers use `members` at the same time.
     reading: Arc<Semaphore>,
@@ -69,7 +69,7 @@ struct Chats {
 }
 
 impl Membership {
-    pub(super) fn new(
+    pub(crate) fn new(
         members: Arc<dyn Members>,
         reading: Arc<Semaphore>,
         tenant: TenantId,

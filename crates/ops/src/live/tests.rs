@@ -5,21 +5,21 @@ use super::hub::Hub;
 use super::membership::Membership;
 use super::window::Window;
 use super::{Listener, Next};
-use crate::adapters::memory_notifier::MemoryNotifier;
-use crate::error::{Error, Result};
-use crate::model::{
+use async_trait::async_trait;
+use futures::future::join_all;
+use model::error::{Error, Result};
+use model::{
     AppId, Change, ChangeKind, ChangedObject, Content, DeletedObject, EventId, FieldRevs,
     LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev, Signal, SignalKind,
     TenantId, Uid, User,
 };
-use crate::ports::{ChangeLog, ChangeNotifier, Members, Notification};
-use async_trait::async_trait;
-use futures::future::join_all;
-use std::collections::HashMap;
+use ports::{ChangeLog, ChangeNotifier, Members, Notification};
+use std::collections::{HashMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 const NOW: Millis = Millis::new(1_700_000_000_000);
@@ -122,9 +122,33 @@ impl ChangeLog for MemoryLog {
     }
 }
 
+/// Passes each notification on, in order.
+#[derive(Default)]
+struct Notifier {
+    waiting: Mutex<VecDeque<Notification>>,
+    added: Notify,
+}
+
+#[async_trait]
+impl ChangeNotifier for Notifier {
+    fn notify(&self, notification: Notification) {
+        self.waiting.lock().unwrap().push_back(notification);
+        self.added.notify_one();
+    }
+
+    async fn notified(&self) -> Notification {
+        loop {
+            if let Some(notification) = self.waiting.lock().unwrap().pop_front() {
+                return notification;
+            }
+            self.added.notified().await;
+        }
+    }
+}
+
 struct Fixture {
     log: Arc<MemoryLog>,
-    notifier: Arc<MemoryNotifier>,
+    notifier: Arc<Notifier>,
     hub: Arc<Hub>,
 }
 
@@ -132,7 +156,7 @@ impl Fixture {
     fn new() -> Self {
         let (log, notifier) = (
             Arc::new(MemoryLog::default()),
-            Arc::new(MemoryNotifier::default()),
+            Arc::new(Notifier::default()),
         );
         log.change(|_| {});
         Self {
@@ -318,7 +342,7 @@ struct OneUser {
 
 impl OneUser {
     fn membership(self: &Arc<Self>, hub: &Hub) -> Membership {
-        let tenant = TenantId::authenticated(app());
+        let tenant = model::testing::tenant(app());
         let user = User::parse("ada").unwrap();
         Membership::new(self.clone(), hub.reading_members.clone(), tenant, user)
     }

@@ -1,7 +1,7 @@
 //! The latest events of an application in memory. Pure: the time is an argument.
 
 use super::event::{Event, EventObject, Events, MAX_READER_BYTES};
-use crate::model::{ChangeKind, ChangedObject, DeletedObject, EventId, Number};
+use model::{ChangeKind, ChangedObject, DeletedObject, EventId, Number};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 //! Readers do not see a row without a uid, so it is not logged. The change that gives a row its uid is logged as the create,
 //! whatever came before it.
 
-use crate::model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Uid};
-use crate::rows::{ExistingRows, Plan};
+use model::rows::{ExistingRows, Plan};
+use model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Uid};
 use std::collections::BTreeMap;
 
 /// The changes of each application: those of chats first, then those of messages, each in the order of their numbers.

@@ -1,17 +1,15 @@
 //! Decides how commands change the existing rows. The result is a `Plan`.
 
 use super::changes::changes_to_log;
-use crate::command::{
+use crate::changes::edited_revs;
+use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
-use crate::model::{
-    ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid,
-};
-use crate::ops::changes::edited_revs;
-use crate::rows::{
+use model::rows::{
     ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan,
     Precondition,
 };
+use model::{ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// What must be read before `plan` can decide on these commands, whatever is stored already.

@@ -4,18 +4,17 @@
 //! n such commands among N cost about n * log2(N) transactions and never delay the rest.
 
 use super::plan::{keys, keys_if_new, plan};
-use crate::clock;
-use crate::command::{Command, Queue};
-use crate::error::Error;
-use crate::metrics::{self, BatchOutcome};
-use crate::model::MessageKey;
-use crate::ops::retry::{PAUSES, is_temporary};
-use crate::ports::{Planner, Writer};
-use crate::rows::{CommandOutcome, ExistingRows, Plan};
 use backon::Retryable;
+use model::command::{Command, Queue};
+use model::error::Error;
+use model::rows::{CommandOutcome, ExistingRows, Plan};
+use model::{MessageKey, clock};
+use ports::retry::{PAUSES, is_temporary};
+use ports::{Planner, Writer};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::{Duration, Instant};
+use telemetry::metrics::{self, BatchOutcome};
 
 /// A batch is retried once, and again only within this time. Waiting for a locked row takes longer.
 const RETRY_TIME: Duration = Duration::from_secs(4);

@@ -1,7 +1,7 @@
 //! Decides what follows a request to a webhook. Pure: the time and the random delay are arguments.
 
-use crate::model::{EventId, Millis, WebhookState};
-use crate::ports::WebhookFailure;
+use model::{EventId, Millis, WebhookState};
+use ports::WebhookFailure;
 
 /// The pauses after consecutive failures. The last one repeats.
 const PAUSES_S: [u32; 6] = [5, 30, 2 * 60, 10 * 60, 30 * 60, 60 * 60];

@@ -1,21 +1,20 @@
 //! Sends the next changes to a webhook, signed as in <https://www.standardwebhooks.com>.
 
 use super::schedule::{after_failure, after_success};
-use crate::clock;
-use crate::error::Result;
-use crate::metrics;
-use crate::model::{Millis, WebhookSecret, WebhookState};
-use crate::ops::live::{self, Event, EventPage};
-use crate::ops::retry::retry;
-use crate::ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
+use crate::live::{self, Event, EventPage};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
+use model::error::Result;
+use model::{Millis, WebhookSecret, WebhookState, clock};
+use ports::retry::retry;
+use ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use sha2::Sha256;
 use std::sync::Arc;
 use std::time::Duration;
+use telemetry::metrics;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 

@@ -1,8 +1,8 @@
 //! Tests of the command lines of all programs. `standalone` tests variables, because only a new process can have its own.
 
 use super::*;
-use crate::settings::{default, example, markdown, parse, settings, show};
-use chat::config::{Api, Standalone, Worker};
+use crate::command_line::{default, example, markdown, parse, settings, show};
+use crate::settings::{Api, Standalone, Worker};
 use clap::{Args, Subcommand};
 
 #[derive(Parser)]
@@ -129,7 +129,7 @@ fn the_documentation_has_the_tables_of_settings() {
         ("docs/cluster.md", "chat-api", api),
         ("docs/cluster.md", "chat-worker", worker),
     ] {
-        let path = format!("{}/../{page}", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../../{page}", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).unwrap();
         let (_, rest) = text
             .split_once(&format!("<!-- {name}:begin -->\n"))

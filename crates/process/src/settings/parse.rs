@@ -1,7 +1,7 @@
 //! Parses the value of one setting. An error says what is wrong with it; clap adds the value, so secrets are checked
 //! elsewhere.
 
-use crate::adapters::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url};
+use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url};
 use secrecy::SecretString;
 use std::net::SocketAddr;
 use std::path::Path;

@@ -2,8 +2,9 @@
 
 use super::parse::{self, CaFile};
 use super::{InvalidSettings, invalid, problem};
-use crate::adapters::endpoint::{Endpoint, Trust, check_credentials, complete_url};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use model::endpoint::{Endpoint, Numbering, Servers, Trust, check_credentials, complete_url};
 use secrecy::{ExposeSecret, SecretString};
 use std::fmt;
 
@@ -70,7 +71,7 @@ pub struct ServerSettings {
     key_prefix: String,
     /// Where numbers are allocated: redis (fast), or mysql (one write per number, no Redis needed). Must be equal in
     /// all processes.
-    #[arg(long, env = "CHAT_NUMBERING", default_value = "redis")]
+    #[arg(long, env = "CHAT_NUMBERING", default_value = "redis", value_parser = numbering())]
     numbering: Numbering,
 }
 
@@ -84,29 +85,11 @@ pub enum Server {
     Otlp,
 }
 
-/// Where numbers are assigned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Numbering {
-    Redis,
-    Mysql,
-}
-
-/// The servers behind `chat-api` and `chat-worker`.
-#[derive(Clone, Debug)]
-pub struct Servers {
-    pub mysql: Endpoint,
-    pub rabbitmq: Endpoint,
-    pub rabbitmq_management: Option<Endpoint>,
-    /// Always set when `numbering` is `Redis`.
-    pub redis: Option<Endpoint>,
-    pub elasticsearch: Endpoint,
-    /// The collector of traces; `None` when nothing is traced.
-    pub otlp: Option<Endpoint>,
-    /// The prefix of all keys in Redis and of the names of search indices.
-    pub key_prefix: String,
-    pub numbering: Numbering,
-    /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file itself.
-    pub mysql_ca_file: Option<String>,
+fn numbering() -> impl TypedValueParser<Value = Numbering> {
+    PossibleValuesParser::new(["redis", "mysql"]).map(|name| match name.as_str() {
+        "redis" => Numbering::Redis,
+        _ => Numbering::Mysql,
+    })
 }
 
 impl ServerSettings {

@@ -1,10 +1,9 @@
 //! Names, help texts, labels and buckets of all metrics, registered once.
 
 use super::{BatchOutcome, IndexWriteOutcome};
-use crate::command::Queue;
-use crate::model::GapCause;
-use crate::ports::DeadLetterReason;
-use crate::rows::CommandOutcome;
+use model::GapCause;
+use model::command::{DeadLetterReason, Queue};
+use model::rows::CommandOutcome;
 use prometheus::core::Collector;
 use prometheus::{
     Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,

@@ -4,14 +4,13 @@
 //! The exporter runs on a thread of its own without an async runtime, so each POST runs as a task on
 //! the runtime of the program.
 
-use crate::adapters::endpoint::Endpoint;
-use crate::adapters::http_client;
-use crate::error::{Error, Result};
-use crate::model::InvalidValue;
+use model::InvalidValue;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
 use reqwest::{Certificate, Client, Url, redirect};
 use secrecy::ExposeSecret;
-use std::iter::once;
+use std::iter::successors;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -111,7 +110,9 @@ impl Collector {
 
 /// Trusts the authorities in `roots`, or those of the system when it is `None`.
 fn client(base: &Url, roots: Option<Vec<Certificate>>) -> reqwest::Result<Client> {
-    let builder = http_client::builder()
+    // This fails if a provider is installed already, which is fine.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let builder = Client::builder()
         .connect_timeout(CONNECT_TIMEOUT)
         .timeout(POST_TIMEOUT)
         .redirect(redirect::Policy::none())
@@ -170,8 +171,10 @@ impl CollectorClient {
 
 /// The error with all its causes.
 fn describe(error: &reqwest::Error) -> String {
-    let causes = http_client::causes(error).map(ToString::to_string);
-    let texts: Vec<String> = once(error.to_string()).chain(causes).collect();
+    let chain = successors(Some::<&dyn std::error::Error>(error), |&cause| {
+        cause.source()
+    });
+    let texts: Vec<String> = chain.map(ToString::to_string).collect();
     texts.join(": ")
 }
 

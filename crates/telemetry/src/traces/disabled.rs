@@ -1,9 +1,9 @@
 //! Replaces `recorded` in programs that were built without the feature `otlp`: nothing is traced.
 
-use crate::adapters::endpoint::Endpoint;
-use crate::command::Queue;
-use crate::error::{Error, Result};
-use crate::model::AppId;
+use model::AppId;
+use model::command::Queue;
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 
 /// Has no values, because no span is recorded.
 pub(super) enum RecordedSpan {}

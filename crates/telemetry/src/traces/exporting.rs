@@ -1,8 +1,8 @@
 //! Starts and ends tracing, and sets the sampling and the limits of the export.
 
 use super::collector::Collector;
-use crate::adapters::endpoint::Endpoint;
-use crate::error::{Error, Result};
+use model::endpoint::Endpoint;
+use model::error::{Error, Result};
 use opentelemetry::KeyValue;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig, WithHttpConfig};
@@ -59,7 +59,7 @@ pub fn start(service: &'static str, collector: &Endpoint, sample: f64) -> Result
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
             KeyValue::new(
                 "service.instance.id",
-                uuid::Uuid::from_bytes(crate::clock::random_bytes()).to_string(),
+                uuid::Uuid::from_bytes(model::clock::random_bytes()).to_string(),
             ),
         ])
         .build();

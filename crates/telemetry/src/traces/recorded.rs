@@ -5,9 +5,9 @@
 pub use super::exporting::{flush, start};
 
 use super::exporting::tracer;
-use crate::command::Queue;
 use crate::metrics::known_method;
-use crate::model::AppId;
+use model::AppId;
+use model::command::Queue;
 use opentelemetry::propagation::TextMapPropagator;
 use opentelemetry::trace::{
     Link, Span as _, SpanBuilder, SpanContext, SpanKind, Status, TraceContextExt, Tracer as _,

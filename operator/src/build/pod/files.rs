@@ -4,11 +4,11 @@
 use crate::crd::{SECRETS_VOLUME, SecretKey};
 use crate::names::Component;
 use crate::validate::System;
-use chat::adapters::endpoint::MANAGEMENT_URL_PARTS;
 use k8s_openapi::api::core::v1::{
     EnvVar, KeyToPath, ProjectedVolumeSource, SecretProjection, Volume, VolumeMount,
     VolumeProjection,
 };
+use model::endpoint::MANAGEMENT_URL_PARTS;
 use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "/etc/chatsystem/secrets";

@@ -1,16 +1,16 @@
 //! What administrators and the indexer read: lists, index writes and digests over all applications.
 
 use super::numbers;
-use crate::command::{Command, EditMessage};
 use crate::conformance::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, edit_message,
 };
-use crate::model::{Chat, ChatKey, Message, MessageKey, Rev, Token};
-use crate::ops::search::words;
-use crate::ports::{Digest, IndexWrite};
+use model::command::{Command, EditMessage};
+use model::search::words;
+use model::{Chat, ChatKey, Message, MessageKey, Rev, Token};
+use ports::{Digest, IndexWrite};
 use std::collections::BTreeMap;
 
-pub async fn lists_across_tenants_show_every_live_chat_and_message_once(store: Store) {
+pub(crate) async fn lists_across_tenants_show_every_live_chat_and_message_once(store: Store) {
     let mut applications = [Tenant::new(&store).await, Tenant::new(&store).await];
     applications.sort_by_key(Tenant::app);
     let [first, second] = applications;
@@ -88,7 +88,7 @@ async fn index_writes(store: &Store, keys: &[MessageKey]) -> BTreeMap<MessageKey
     by_key
 }
 
-pub async fn index_writes_contain_the_current_state(store: Store) {
+pub(crate) async fn index_writes_contain_the_current_state(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let creates = tenant.create_messages(1, [1, 2, 3]).await;
     let hidden = tenant.create_messages(2, [1]).await;
@@ -152,7 +152,7 @@ pub async fn index_writes_contain_the_current_state(store: Store) {
     assert!(version(2, 1) > 1);
 }
 
-pub async fn digests_cover_exactly_the_live_messages(store: Store) {
+pub(crate) async fn digests_cover_exactly_the_live_messages(store: Store) {
     let tenant = Tenant::with_chats(&store, 4).await;
     for chat in 1..=3 {
         tenant.create_messages(chat, 1..=5).await;
@@ -189,7 +189,7 @@ pub async fn digests_cover_exactly_the_live_messages(store: Store) {
     }
 }
 
-pub async fn message_keys_are_listed_above_a_number(store: Store) {
+pub(crate) async fn message_keys_are_listed_above_a_number(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     tenant.create_messages(1, [1, 2, 4, 5]).await;
     tenant.create_messages(2, [1, 3]).await;
@@ -209,7 +209,7 @@ pub async fn message_keys_are_listed_above_a_number(store: Store) {
     assert_eq!(keys(tenant.chat(1), 5, 3).await, [0_u64; 0]);
 }
 
-pub async fn messages_are_read_by_keys_in_any_order(store: Store) {
+pub(crate) async fn messages_are_read_by_keys_in_any_order(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let texts = (1..=150).map(|n| create_message(tenant.message(1, n), &format!("text {n}")));
     tenant.execute(texts.map(Command::CreateMessage)).await;

@@ -1,10 +1,10 @@
 //! Pages of a chat's messages, how far they are complete, and the gaps that explain missing numbers.
 
 use super::{explain, numbers, page};
-use crate::command::{Command, CreateMessage};
 use crate::conformance::fixture::{Store, Tenant, edit_message, expect_live, number};
-use crate::model::{Gap, GapCause, Number};
-use crate::ports::{Lookup, MessagePage, Window};
+use model::command::{Command, CreateMessage};
+use model::{Gap, GapCause, Number};
+use ports::{Lookup, MessagePage, Window};
 
 /// Fills chat 1 so that few of its messages are live: of the numbers 1 to 60, every seventh is missing, and
 /// most of the others are deleted. Returns the numbers of the live messages.
@@ -23,7 +23,7 @@ async fn create_mostly_deleted_messages(tenant: &Tenant) -> Vec<u64> {
     [live, vec![91]].concat()
 }
 
-pub async fn paging_forward_shows_each_live_message_once(store: Store) {
+pub(crate) async fn paging_forward_shows_each_live_message_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let live = create_mostly_deleted_messages(&tenant).await;
     for limit in [1, 2, 3, 100] {
@@ -40,7 +40,7 @@ pub async fn paging_forward_shows_each_live_message_once(store: Store) {
     }
 }
 
-pub async fn paging_backward_shows_each_live_message_once(store: Store) {
+pub(crate) async fn paging_backward_shows_each_live_message_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let live = create_mostly_deleted_messages(&tenant).await;
     for limit in [1, 2, 3, 100] {
@@ -58,7 +58,7 @@ pub async fn paging_backward_shows_each_live_message_once(store: Store) {
     }
 }
 
-pub async fn a_window_before_a_number_ends_just_before_it(store: Store) {
+pub(crate) async fn a_window_before_a_number_ends_just_before_it(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, 1..=9).await;
     let page = page(&tenant, 1, Window::Before(number(7)), 3).await;
@@ -66,7 +66,7 @@ pub async fn a_window_before_a_number_ends_just_before_it(store: Store) {
     assert_eq!(page.next, Some(number(4)));
 }
 
-pub async fn an_empty_chat_has_an_empty_window(store: Store) {
+pub(crate) async fn an_empty_chat_has_an_empty_window(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     for window in [Window::After(0), Window::Before(number(5))] {
         let expected = MessagePage {
@@ -84,7 +84,9 @@ pub async fn an_empty_chat_has_an_empty_window(store: Store) {
     );
 }
 
-pub async fn complete_through_ends_before_the_first_number_that_may_still_be_stored(store: Store) {
+pub(crate) async fn complete_through_ends_before_the_first_number_that_may_still_be_stored(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let complete = |after: u64, limit| {
         let tenant = tenant.clone();
@@ -128,7 +130,7 @@ pub async fn complete_through_ends_before_the_first_number_that_may_still_be_sto
     );
 }
 
-pub async fn paging_by_complete_through_shows_each_live_message_once(store: Store) {
+pub(crate) async fn paging_by_complete_through_shows_each_live_message_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, 1..=40).await;
     tenant.delete_messages(1, 1, 10..=35).await;
@@ -152,7 +154,7 @@ pub async fn paging_by_complete_through_shows_each_live_message_once(store: Stor
     }
 }
 
-pub async fn a_number_in_the_gap_ledger_reads_as_never_stored(store: Store) {
+pub(crate) async fn a_number_in_the_gap_ledger_reads_as_never_stored(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1, 5]).await;
     explain(&tenant, 1, &[(2, 4)], 5).await;
@@ -167,7 +169,7 @@ pub async fn a_number_in_the_gap_ledger_reads_as_never_stored(store: Store) {
     assert_eq!(tenant.read(1, 6).await, Lookup::Absent);
 }
 
-pub async fn gaps_are_listed_ascending_page_by_page(store: Store) {
+pub(crate) async fn gaps_are_listed_ascending_page_by_page(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let gaps = [(2, 4), (6, 6), (9, 20)];
     explain(&tenant, 1, &gaps, 20).await;

@@ -1,11 +1,11 @@
 //! The digests and entries of the index. The index audit compares them with the store.
 
 use super::{Tenant, digest_of, eventually};
-use crate::model::{AppId, Number};
-use crate::ports::Search;
+use model::{AppId, Number};
+use ports::Search;
 use std::sync::Arc;
 
-pub async fn digests_are_listed_page_by_page(search: Arc<dyn Search>) {
+pub(crate) async fn digests_are_listed_page_by_page(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let mut expected = Vec::new();
     for chat in [300, 2, 1, 257] {
@@ -26,7 +26,7 @@ pub async fn digests_are_listed_page_by_page(search: Arc<dyn Search>) {
     }
 }
 
-pub async fn entries_are_listed_page_by_page(search: Arc<dyn Search>) {
+pub(crate) async fn entries_are_listed_page_by_page(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let mut messages: Vec<_> = (1..=10)
         .map(|number| tenant.message((1, number * 100), "word"))

@@ -1,13 +1,13 @@
 //! Which queries match which texts. `cases.jsonl` lists what people type and what they expect to find.
 
 use super::{ChatAndNumber, Tenant, number_of};
-use crate::ops::search::{Query, words};
-use crate::ports::{Search, SearchRequest};
+use model::search::{Query, words};
+use ports::{Search, SearchRequest};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub async fn a_match_contains_every_word_and_no_excluded_one(search: Arc<dyn Search>) {
+pub(crate) async fn a_match_contains_every_word_and_no_excluded_one(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let texts = [
         "The kernel panicked.",
@@ -48,7 +48,7 @@ pub async fn a_match_contains_every_word_and_no_excluded_one(search: Arc<dyn Sea
     }
 }
 
-pub async fn every_script_and_emoji_is_found(search: Arc<dyn Search>) {
+pub(crate) async fn every_script_and_emoji_is_found(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let texts = [
         "ship it 🚀🎉 now",
@@ -91,7 +91,7 @@ pub async fn every_script_and_emoji_is_found(search: Arc<dyn Search>) {
     }
 }
 
-pub async fn people_find_what_they_expect(search: Arc<dyn Search>) {
+pub(crate) async fn people_find_what_they_expect(search: Arc<dyn Search>) {
     #[derive(Deserialize)]
     struct Case {
         class: String,
@@ -128,7 +128,7 @@ pub async fn people_find_what_they_expect(search: Arc<dyn Search>) {
 }
 
 /// As long as only its first letter is known, the last word of a phrase can be one of many.
-pub async fn a_phrase_may_end_with_the_first_letter_of_many_words(search: Arc<dyn Search>) {
+pub(crate) async fn a_phrase_may_end_with_the_first_letter_of_many_words(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let letters = 'a'..='z';
     let words = letters
@@ -142,7 +142,9 @@ pub async fn a_phrase_may_end_with_the_first_letter_of_many_words(search: Arc<dy
 
 /// Compares the engine with `Query::match_tokens` on texts of a small vocabulary in which most words are
 /// prefixes or typos of others.
-pub async fn a_search_finds_exactly_the_texts_that_its_query_matches(search: Arc<dyn Search>) {
+pub(crate) async fn a_search_finds_exactly_the_texts_that_its_query_matches(
+    search: Arc<dyn Search>,
+) {
     const WORDS: [&str; 32] = [
         "a", "ab", "abc", "acb", "abcd", "abdc", "abxcd", "abcde", "abcdef", "abcdfe", "bacdef",
         "abxxef", "abcdefgh", "kern", "kernel", "kernels", "kenrel", "kernal", "karnel", "vernel",

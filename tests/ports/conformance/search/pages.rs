@@ -1,11 +1,11 @@
 //! The order of hits, their pages and their total number.
 
 use super::{ChatAndNumber, Tenant, eventually};
-use crate::model::Millis;
-use crate::ports::{Hits, IndexDocument, Search, SearchRequest, Sort};
+use model::Millis;
+use ports::{Hits, IndexDocument, Search, SearchRequest, Sort};
 use std::sync::Arc;
 
-pub async fn exact_matches_come_before_prefix_and_typo_matches(search: Arc<dyn Search>) {
+pub(crate) async fn exact_matches_come_before_prefix_and_typo_matches(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     tenant
         .put([
@@ -39,7 +39,7 @@ pub async fn exact_matches_come_before_prefix_and_typo_matches(search: Arc<dyn S
     tenant.expect_hits(request, &[(1, 1), (1, 2), (1, 3)]).await;
 }
 
-pub async fn the_worst_matching_piece_decides_the_order(search: Arc<dyn Search>) {
+pub(crate) async fn the_worst_matching_piece_decides_the_order(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let texts = [
         "kernal panic panic panic",
@@ -54,7 +54,7 @@ pub async fn the_worst_matching_piece_decides_the_order(search: Arc<dyn Search>)
     tenant.expect_hits(request, &[(1, 3), (1, 2), (1, 1)]).await;
 }
 
-pub async fn of_equal_scores_the_newer_message_comes_first(search: Arc<dyn Search>) {
+pub(crate) async fn of_equal_scores_the_newer_message_comes_first(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     for position in [(2, 1), (1, 3), (1, 1), (1, 2), (2, 2)] {
         tenant.put([tenant.message(position, "equal words")]).await;
@@ -81,7 +81,7 @@ pub async fn of_equal_scores_the_newer_message_comes_first(search: Arc<dyn Searc
         .await;
 }
 
-pub async fn pages_contain_each_hit_exactly_once(search: Arc<dyn Search>) {
+pub(crate) async fn pages_contain_each_hit_exactly_once(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     for numbers in [1..=10, 11..=25] {
         tenant
@@ -118,7 +118,9 @@ pub async fn pages_contain_each_hit_exactly_once(search: Arc<dyn Search>) {
     assert_eq!((total, total_capped, hits), (25, false, vec![]));
 }
 
-pub async fn the_newest_come_first_and_a_cursor_continues_after_each_page(search: Arc<dyn Search>) {
+pub(crate) async fn the_newest_come_first_and_a_cursor_continues_after_each_page(
+    search: Arc<dyn Search>,
+) {
     let tenant = Tenant::new(&search);
     let created = |(chat, number), second: i64| IndexDocument {
         created_at: Millis::new(second * 1000),
@@ -149,7 +151,7 @@ pub async fn the_newest_come_first_and_a_cursor_continues_after_each_page(search
     assert_eq!(after, None);
 }
 
-pub async fn the_total_is_capped_at_a_thousand(search: Arc<dyn Search>) {
+pub(crate) async fn the_total_is_capped_at_a_thousand(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let request = tenant.request("word");
     let total = || async {

@@ -2,16 +2,16 @@
 //! programs have opened.
 
 use super::{ChatAndNumber, Tenant, eventually, removed};
-use crate::error::Error;
-use crate::model::Millis;
-use crate::ports::{IndexWrite, NewIndex, Rebuild, Search};
+use model::Millis;
+use model::error::Error;
+use ports::{IndexWrite, NewIndex, Rebuild, Search};
 use std::sync::Arc;
 
 /// An index as opened by one program.
 #[derive(Clone)]
-pub struct OpenedIndex {
-    pub search: Arc<dyn Search>,
-    pub rebuild: Arc<dyn Rebuild>,
+pub(crate) struct OpenedIndex {
+    pub(crate) search: Arc<dyn Search>,
+    pub(crate) rebuild: Arc<dyn Rebuild>,
 }
 
 const DAY_MS: i64 = 24 * 3_600_000;
@@ -25,7 +25,7 @@ async fn wait_for_writes_to_both(index: &OpenedIndex) {
     tokio::time::sleep(index.rebuild.dual_write_delay()).await;
 }
 
-pub async fn a_rebuild_that_has_begun_continues_with_the_same_index(
+pub(crate) async fn a_rebuild_that_has_begun_continues_with_the_same_index(
     [one, other]: [OpenedIndex; 2],
 ) {
     let name = begin(&one).await.name;
@@ -33,7 +33,7 @@ pub async fn a_rebuild_that_has_begun_continues_with_the_same_index(
     assert_eq!(begin(&one).await.name, name);
 }
 
-pub async fn writes_during_a_rebuild_reach_both_indices([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn writes_during_a_rebuild_reach_both_indices([one, other]: [OpenedIndex; 2]) {
     let [before, after] = [&one, &other].map(|opened| Tenant::new(&opened.search));
     let [old, gone] = [(1, 1), (1, 2)].map(|position| before.message(position, "word"));
     before.put([old.clone(), gone.clone()]).await;
@@ -62,7 +62,7 @@ pub async fn writes_during_a_rebuild_reach_both_indices([one, other]: [OpenedInd
     after.expect("word", &[(1, 1)]).await;
 }
 
-pub async fn every_program_uses_the_finished_index([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn every_program_uses_the_finished_index([one, other]: [OpenedIndex; 2]) {
     let tenant = Tenant::new(&other.search);
     tenant.put([tenant.message((1, 1), "old")]).await;
     tenant.expect("old", &[(1, 1)]).await;
@@ -86,7 +86,9 @@ pub async fn every_program_uses_the_finished_index([one, other]: [OpenedIndex; 2
     assert_ne!(begin(&other).await.name, name);
 }
 
-pub async fn only_the_index_that_is_being_built_can_be_finished([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn only_the_index_that_is_being_built_can_be_finished(
+    [one, other]: [OpenedIndex; 2],
+) {
     let tenant = Tenant::new(&one.search);
     tenant.put([tenant.message((1, 1), "word")]).await;
     let abandoned = begin(&one).await.name;
@@ -103,7 +105,9 @@ pub async fn only_the_index_that_is_being_built_can_be_finished([one, other]: [O
     .await;
 }
 
-pub async fn an_abandoned_index_is_deleted_and_writes_continue([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn an_abandoned_index_is_deleted_and_writes_continue(
+    [one, other]: [OpenedIndex; 2],
+) {
     let tenant = Tenant::new(&other.search);
     one.rebuild
         .give_up()
@@ -123,7 +127,7 @@ pub async fn an_abandoned_index_is_deleted_and_writes_continue([one, other]: [Op
     );
 }
 
-pub async fn a_replaced_index_is_kept_for_a_day([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn a_replaced_index_is_kept_for_a_day([one, other]: [OpenedIndex; 2]) {
     let tenant = Tenant::new(&one.search);
     tenant.put([tenant.message((1, 1), "word")]).await;
     let name = begin(&one).await.name;
@@ -139,7 +143,9 @@ pub async fn a_replaced_index_is_kept_for_a_day([one, other]: [OpenedIndex; 2]) 
     assert_eq!(begin(&other).await.name, building);
 }
 
-pub async fn a_new_index_is_unfilled_until_it_is_marked_as_filled([one, other]: [OpenedIndex; 2]) {
+pub(crate) async fn a_new_index_is_unfilled_until_it_is_marked_as_filled(
+    [one, other]: [OpenedIndex; 2],
+) {
     let name = one.rebuild.unfilled().await.expect("unfilled");
     let name = name.expect("a new index is unfilled");
     other
@@ -155,7 +161,7 @@ pub async fn a_new_index_is_unfilled_until_it_is_marked_as_filled([one, other]: 
     assert_eq!(one.rebuild.unfilled().await.expect("unfilled"), None);
 }
 
-pub async fn the_size_is_the_number_of_messages_that_were_not_removed(
+pub(crate) async fn the_size_is_the_number_of_messages_that_were_not_removed(
     [one, other]: [OpenedIndex; 2],
 ) {
     let tenant = Tenant::new(&one.search);

@@ -1,12 +1,12 @@
 //! Applications are isolated, and a search can be limited by chat, author and time.
 
 use super::{Tenant, number_of, retry};
-use crate::model::Millis;
-use crate::ops::search::{author_forms, fold};
-use crate::ports::{IndexDocument, Search, SearchRequest};
+use model::Millis;
+use model::search::{author_forms, fold};
+use ports::{IndexDocument, Search, SearchRequest};
 use std::sync::Arc;
 
-pub async fn a_tenant_never_finds_the_messages_of_another(search: Arc<dyn Search>) {
+pub(crate) async fn a_tenant_never_finds_the_messages_of_another(search: Arc<dyn Search>) {
     let [mine, other] = [Tenant::new(&search), Tenant::new(&search)];
     mine.put([mine.message((1, 1), "shared word")]).await;
     other
@@ -33,7 +33,7 @@ pub async fn a_tenant_never_finds_the_messages_of_another(search: Arc<dyn Search
     assert_eq!(mine.digests().await.len(), 1);
 }
 
-pub async fn a_search_in_a_chat_finds_only_its_messages(search: Arc<dyn Search>) {
+pub(crate) async fn a_search_in_a_chat_finds_only_its_messages(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     tenant
         .put([(1, 1), (2, 1), (2, 2), (22, 1)].map(|position| tenant.message(position, "word")))
@@ -50,7 +50,7 @@ pub async fn a_search_in_a_chat_finds_only_its_messages(search: Arc<dyn Search>)
     assert_eq!(tenant.search(&within(2)).await.total, 2);
 }
 
-pub async fn author_and_time_narrow_a_search(search: Arc<dyn Search>) {
+pub(crate) async fn author_and_time_narrow_a_search(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let by = |number, author: &str| {
         let author = Some(fold(author));

@@ -1,10 +1,10 @@
 //! Which version wins when writes arrive in any order and more than once.
 
 use super::{Tenant, digest_of, edited, removed, retry};
-use crate::ports::{IndexWrite, Search};
+use ports::{IndexWrite, Search};
 use std::sync::Arc;
 
-pub async fn a_put_message_is_found_and_listed(search: Arc<dyn Search>) {
+pub(crate) async fn a_put_message_is_found_and_listed(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let message = tenant.message((3, 7), "Hello, brave new world!");
     tenant.put([message.clone()]).await;
@@ -21,7 +21,7 @@ pub async fn a_put_message_is_found_and_listed(search: Arc<dyn Search>) {
     search.ready().await.expect("ready");
 }
 
-pub async fn a_removed_message_is_neither_found_nor_listed(search: Arc<dyn Search>) {
+pub(crate) async fn a_removed_message_is_neither_found_nor_listed(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let [gone, stays] = [(1, 1), (1, 2)].map(|position| tenant.message(position, "word"));
     let never = tenant.message((2, 1), "word");
@@ -44,7 +44,7 @@ pub async fn a_removed_message_is_neither_found_nor_listed(search: Arc<dyn Searc
     );
 }
 
-pub async fn a_lower_version_never_replaces_a_higher_one(search: Arc<dyn Search>) {
+pub(crate) async fn a_lower_version_never_replaces_a_higher_one(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let orders = [
         [0, 1, 2],
@@ -92,7 +92,7 @@ pub async fn a_lower_version_never_replaces_a_higher_one(search: Arc<dyn Search>
     }
 }
 
-pub async fn a_removal_can_be_followed_by_a_higher_version(search: Arc<dyn Search>) {
+pub(crate) async fn a_removal_can_be_followed_by_a_higher_version(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let message = tenant.message((1, 1), "first");
     tenant.write(&[removed(&message, 2)]).await;
@@ -102,7 +102,7 @@ pub async fn a_removal_can_be_followed_by_a_higher_version(search: Arc<dyn Searc
     tenant.expect("first", &[]).await;
 }
 
-pub async fn a_removal_wins_over_a_put_of_the_same_version(search: Arc<dyn Search>) {
+pub(crate) async fn a_removal_wins_over_a_put_of_the_same_version(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let [before, after, other] =
         [(1, 1), (1, 2), (1, 3)].map(|position| tenant.message(position, "word"));
@@ -112,7 +112,7 @@ pub async fn a_removal_wins_over_a_put_of_the_same_version(search: Arc<dyn Searc
     tenant.expect("word", &[(1, 3)]).await;
 }
 
-pub async fn one_batch_may_hold_a_message_many_times(search: Arc<dyn Search>) {
+pub(crate) async fn one_batch_may_hold_a_message_many_times(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let [edit, remove] = [(1, 1), (1, 2)].map(|position| tenant.message(position, "first"));
     tenant

@@ -1,18 +1,18 @@
 //! Purging the contents of deleted chats and applications, and removing the rows of deleted applications.
 
 use super::{drifts, purge, purge_all};
-use crate::command::Command;
 use crate::conformance::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, delete_message, edit_message_if,
     expect_live, new_key, number, retry,
 };
-use crate::model::{IfMatch, MessageKey, Millis, Rev, User};
-use crate::ports::{KeyRecord, Lookup};
-use crate::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition};
 use futures::future::join_all;
+use model::command::Command;
+use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition};
+use model::{IfMatch, KeyRecord, MessageKey, Millis, Rev, User};
+use ports::Lookup;
 use std::collections::BTreeSet;
 
-pub async fn a_purge_blanks_the_messages_of_a_deleted_chat(store: Store) {
+pub(crate) async fn a_purge_blanks_the_messages_of_a_deleted_chat(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     tenant.create_messages(1, 1..=25).await;
     tenant.create_messages(2, 1..=3).await;
@@ -42,7 +42,7 @@ pub async fn a_purge_blanks_the_messages_of_a_deleted_chat(store: Store) {
     );
 }
 
-pub async fn a_purge_does_not_change_the_index_writes_of_its_messages(store: Store) {
+pub(crate) async fn a_purge_does_not_change_the_index_writes_of_its_messages(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, 1..=3).await;
     tenant.execute([delete_chat(tenant.chat(1), 2)]).await;
@@ -66,7 +66,7 @@ pub async fn a_purge_does_not_change_the_index_writes_of_its_messages(store: Sto
     assert_eq!(index_writes().await, before);
 }
 
-pub async fn a_purge_with_a_low_limit_reaches_every_deleted_chat(store: Store) {
+pub(crate) async fn a_purge_with_a_low_limit_reaches_every_deleted_chat(store: Store) {
     let tenant = Tenant::with_chats(&store, 9).await;
     for chat in 1..=9 {
         tenant.create_messages(chat, [1, 2]).await;
@@ -80,7 +80,7 @@ pub async fn a_purge_with_a_low_limit_reaches_every_deleted_chat(store: Store) {
     assert_eq!(tenant.messages_count(9).await, 2);
 }
 
-pub async fn a_message_stored_after_a_purge_is_purged_by_the_next_one(store: Store) {
+pub(crate) async fn a_message_stored_after_a_purge_is_purged_by_the_next_one(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1]).await;
     tenant.execute([delete_chat(tenant.chat(1), 1)]).await;
@@ -93,7 +93,7 @@ pub async fn a_message_stored_after_a_purge_is_purged_by_the_next_one(store: Sto
     assert_eq!(drifts(&tenant).await.0, []);
 }
 
-pub async fn a_purge_includes_every_chat_of_a_deleted_application(store: Store) {
+pub(crate) async fn a_purge_includes_every_chat_of_a_deleted_application(store: Store) {
     let tenant = Tenant::with_chats(&store, 4).await;
     let neighbour = Tenant::with_chats(&store, 1).await;
     for chat in 1..=4 {
@@ -109,7 +109,7 @@ pub async fn a_purge_includes_every_chat_of_a_deleted_application(store: Store) 
     assert_eq!(neighbour.messages_count(1).await, 1);
 }
 
-pub async fn concurrent_purges_purge_each_message_once(store: Store) {
+pub(crate) async fn concurrent_purges_purge_each_message_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 3).await;
     for chat in 1..=3 {
         tenant.create_messages(chat, 1..=20).await;
@@ -145,7 +145,7 @@ async fn remove_all(store: &Store, before: Millis) -> u32 {
     }
 }
 
-pub async fn a_removed_application_leaves_only_its_tombstone(store: Store) {
+pub(crate) async fn a_removed_application_leaves_only_its_tombstone(store: Store) {
     let (tenant, neighbour) = (
         Tenant::with_chats(&store, 3).await,
         Tenant::with_chats(&store, 1).await,
@@ -186,7 +186,9 @@ pub async fn a_removed_application_leaves_only_its_tombstone(store: Store) {
     assert_eq!(neighbour.chats_count().await, 1);
 }
 
-pub async fn an_application_is_removed_only_after_its_purge_and_its_retention_time(store: Store) {
+pub(crate) async fn an_application_is_removed_only_after_its_purge_and_its_retention_time(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1]).await;
     tenant.delete().await;
@@ -207,7 +209,7 @@ pub async fn an_application_is_removed_only_after_its_purge_and_its_retention_ti
     assert_eq!(keys().await, 0);
 }
 
-pub async fn only_keys_that_expired_or_were_revoked_long_ago_are_removed(store: Store) {
+pub(crate) async fn only_keys_that_expired_or_were_revoked_long_ago_are_removed(store: Store) {
     let tenant = Tenant::new(&store).await;
     let ending = |expires_at, revoked_at| KeyRecord {
         expires_at,
@@ -245,7 +247,9 @@ pub async fn only_keys_that_expired_or_were_revoked_long_ago_are_removed(store: 
     );
 }
 
-pub async fn only_results_of_conditions_that_were_checked_long_ago_are_removed(store: Store) {
+pub(crate) async fn only_results_of_conditions_that_were_checked_long_ago_are_removed(
+    store: Store,
+) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let checked = [(1, NOW.plus(-1)), (2, NOW)].map(|(rev, checked_at)| Precondition {
         chat: tenant.chat(1),
@@ -267,7 +271,7 @@ pub async fn only_results_of_conditions_that_were_checked_long_ago_are_removed(s
     assert_eq!(left, (None, Some(true)));
 }
 
-pub async fn counts_are_exact_after_concurrent_deletes_purges_and_folds(store: Store) {
+pub(crate) async fn counts_are_exact_after_concurrent_deletes_purges_and_folds(store: Store) {
     let tenant = Tenant::with_chats(&store, 4).await;
     let writers = (1..=4).map(|chat| {
         let tenant = tenant.clone();

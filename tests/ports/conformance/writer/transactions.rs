@@ -1,22 +1,22 @@
 //! The transaction of `Writer::apply`: which rows it reads, its isolation from others, and its atomicity.
 
-use crate::command::{Command, CreateMessage};
 use crate::conformance::fixture::{
     NOW, Store, Tenant, content, create_message, delete_message, edit_message, edit_message_if,
     expect_live, new_uid, number, retry,
 };
-use crate::error::Error;
-use crate::model::{AppId, EventId, FieldRevs, IfMatch, Name, Rev, State};
-use crate::ops::persist;
-use crate::ports::{Lookup, Planner};
-use crate::rows::{
+use futures::future::join_all;
+use model::command::{Command, CreateMessage};
+use model::error::Error;
+use model::rows::{
     CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan,
 };
-use futures::future::join_all;
+use model::{AppId, EventId, FieldRevs, IfMatch, Name, Rev, State};
+use ops::persist;
+use ports::{Lookup, Planner};
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-pub async fn concurrent_writers_of_the_same_commands_store_each_once(store: Store) {
+pub(crate) async fn concurrent_writers_of_the_same_commands_store_each_once(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let commands: Vec<Command> = (1..=60)
         .flat_map(|n| {
@@ -73,7 +73,7 @@ pub async fn concurrent_writers_of_the_same_commands_store_each_once(store: Stor
     assert_eq!(counts, (24, 24));
 }
 
-pub async fn of_concurrent_edits_of_one_state_exactly_one_is_applied(store: Store) {
+pub(crate) async fn of_concurrent_edits_of_one_state_exactly_one_is_applied(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1]).await;
     let key = tenant.message(1, 1);
@@ -104,7 +104,7 @@ pub async fn of_concurrent_edits_of_one_state_exactly_one_is_applied(store: Stor
     assert_eq!(applied, [shown.as_str()]);
 }
 
-pub async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
+pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
     let tenant = Tenant::with_chats(&store, 2).await;
     let creates = tenant.create_messages(1, [1, 2, 3]).await;
     let alias = CreateMessage {
@@ -160,7 +160,7 @@ pub async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
     assert_eq!((stub.uid, &stub.content), (None, &Some(content("stub"))));
 }
 
-pub async fn concurrent_plans_lose_no_update(store: Store) {
+pub(crate) async fn concurrent_plans_lose_no_update(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     tenant.create_messages(1, [1]).await;
     let key = tenant.message(1, 1);
@@ -194,7 +194,7 @@ pub async fn concurrent_plans_lose_no_update(store: Store) {
     );
 }
 
-pub async fn a_plan_that_conflicts_writes_nothing(store: Store) {
+pub(crate) async fn a_plan_that_conflicts_writes_nothing(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let create = create_message(tenant.message(1, 1), "text");
     let keys = persist::keys(&[Command::CreateMessage(create.clone())]);
@@ -227,7 +227,7 @@ pub async fn a_plan_that_conflicts_writes_nothing(store: Store) {
     assert_eq!(tenant.messages_count(1).await, 3);
 }
 
-pub async fn an_aborted_write_stores_all_rows_or_none(store: Store) {
+pub(crate) async fn an_aborted_write_stores_all_rows_or_none(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     const BATCH: u64 = 20;
     for round in 0..24 {

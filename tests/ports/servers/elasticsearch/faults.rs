@@ -2,10 +2,10 @@
 
 use super::index::TestIndex;
 use super::proxy::{Fault, Proxy};
-use chat::adapters::elasticsearch::ElasticIndex;
-use chat::error::Error;
-use chat::model::{AppId, ChatKey, MessageKey, Millis, Number, Uid};
-use chat::ports::{IndexDocument, IndexEntry, IndexWrite, Search};
+use adapters::elasticsearch::ElasticIndex;
+use model::error::Error;
+use model::{AppId, ChatKey, MessageKey, Millis, Number, Uid};
+use ports::{IndexDocument, IndexEntry, IndexWrite, Search};
 use reqwest::Method;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

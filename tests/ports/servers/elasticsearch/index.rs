@@ -1,11 +1,11 @@
 //! An index for one test, removed at the end of the test.
 
-use chat::adapters::elasticsearch::ElasticIndex;
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::clock;
-use chat::conformance::servers;
+use adapters::elasticsearch::ElasticIndex;
+use model::clock;
+use model::endpoint::{Endpoint, Trust};
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
+use testkit::servers;
 use tokio::sync::OnceCell;
 
 /// The age at which another test removes the indices that a killed test left behind.

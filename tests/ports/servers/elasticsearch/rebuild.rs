@@ -3,19 +3,19 @@
 use super::CHECK_INTERVAL;
 use super::index::TestIndex;
 use super::proxy::{Fault, Proxy};
-use chat::adapters::elasticsearch::ElasticIndex;
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::clock;
-use chat::command::{Command, CreateMessage, DeleteMessage, Queue};
-use chat::conformance::search;
-use chat::error::{Error, Result};
-use chat::model::{
-    Access, AppId, ChatKey, Content, KeyId, MessageKey, Millis, Name, Number, Rev, Token, Uid,
+use crate::conformance::search;
+use adapters::elasticsearch::ElasticIndex;
+use adapters::sql::{SqlStore, open_sqlite};
+use model::command::{Command, CreateMessage, DeleteMessage, Queue};
+use model::error::{Error, Result};
+use model::{
+    Access, AppId, ChatKey, Content, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Rev,
+    Token, Uid, clock,
 };
-use chat::ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
-use chat::ops::persist;
-use chat::ops::reindex::{self, Progress, Rebuilt, Step};
-use chat::ports::{Applications, KeyRecord, NewApplication, Rebuild, Search};
+use ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
+use ops::persist;
+use ops::reindex::{self, Progress, Rebuilt, Step};
+use ports::{Applications, NewApplication, Rebuild, Search};
 use reqwest::Method;
 use serde_json::json;
 use std::sync::Arc;
@@ -290,7 +290,7 @@ async fn a_deleted_index_is_filled_again() {
 }
 
 async fn index_id(store: &Store, key: MessageKey) -> String {
-    use chat::ports::GlobalReader;
+    use ports::GlobalReader;
     let writes = store.rows.index_writes(&[key]).await.unwrap();
     writes[0].entry().uid.to_string()
 }

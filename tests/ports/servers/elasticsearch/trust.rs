@@ -3,10 +3,10 @@
 use super::faults::assert_error_text;
 use super::index::{TestIndex, endpoint};
 use super::proxy::Proxy;
-use chat::adapters::elasticsearch::ElasticIndex;
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::error::Error;
-use chat::ports::Search;
+use adapters::elasticsearch::ElasticIndex;
+use model::endpoint::{Endpoint, Trust};
+use model::error::Error;
+use ports::Search;
 use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;

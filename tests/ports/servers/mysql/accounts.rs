@@ -4,12 +4,12 @@
 
 use super::commands::application;
 use super::database::Database;
-use chat::adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
-use chat::conformance::{self, Store};
-use chat::error::{Error, Result};
-use chat::model::{AppId, Scope};
-use chat::ports::{Applications, BlockRequest, Sequences, Upkeep, Writer};
-use chat::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
+use crate::conformance::{self, Store};
+use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
+use model::error::{Error, Result};
+use model::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
+use model::{AppId, Scope};
+use ports::{Applications, BlockRequest, Sequences, Upkeep, Writer};
 use std::fmt::Debug;
 use std::sync::Arc;
 

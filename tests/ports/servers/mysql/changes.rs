@@ -3,14 +3,14 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
+use crate::conformance::{Store, changes};
 use async_trait::async_trait;
-use chat::conformance::{Store, changes};
-use chat::error::{Error, Result};
-use chat::model::{
+use model::error::{Error, Result};
+use model::rows::{ExistingRows, Keys, Plan};
+use model::{
     AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number, State,
 };
-use chat::ports::{ChangeLog, Planner, Writer};
-use chat::rows::{ExistingRows, Keys, Plan};
+use ports::{ChangeLog, Planner, Writer};
 use secrecy::ExposeSecret;
 use sqlx::any::AnyPoolOptions;
 use sqlx::{AnyPool, Row};

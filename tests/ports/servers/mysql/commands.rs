@@ -2,14 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::sql::SqlStore;
-use chat::clock;
-use chat::command::{Command, CreateChat, Queue};
-use chat::error::Result;
-use chat::model::{Access, AppId, ChatKey, KeyId, Millis, Name, Number, Token, Uid};
-use chat::ops::persist::{self, CommandResult};
-use chat::ports::{Applications, KeyRecord, NewApplication, Writer};
-use chat::rows::{CommandOutcome, ExistingRows, Plan};
+use adapters::sql::SqlStore;
+use model::command::{Command, CreateChat, Queue};
+use model::error::Result;
+use model::rows::{CommandOutcome, ExistingRows, Plan};
+use model::{Access, AppId, ChatKey, KeyId, KeyRecord, Millis, Name, Number, Token, Uid, clock};
+use ops::persist::{self, CommandResult};
+use ports::{Applications, NewApplication, Writer};
 
 pub(super) fn application() -> NewApplication {
     NewApplication {

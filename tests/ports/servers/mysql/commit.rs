@@ -5,11 +5,11 @@
 
 use super::commands::{apply, apply_with_retries, create_chat};
 use super::database::Database;
-use chat::adapters::sql::{migrate, open_mysql};
-use chat::command::Command;
-use chat::error::Error;
-use chat::model::{Number, Uid};
-use chat::rows::CommandOutcome;
+use adapters::sql::{migrate, open_mysql};
+use model::command::Command;
+use model::error::Error;
+use model::rows::CommandOutcome;
+use model::{Number, Uid};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

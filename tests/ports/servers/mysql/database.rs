@@ -5,13 +5,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
-use chat::conformance::servers;
+use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
+use model::endpoint::{Endpoint, Trust};
 use sqlx::{AnyConnection, AssertSqlSafe, Connection, Executor, Row};
 use std::path::Path;
 use std::process;
 use std::sync::Mutex;
+use testkit::servers;
 
 /// Databases with tables that no test uses now: the server's address, and the name.
 static FREE: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());

@@ -5,10 +5,10 @@
 use super::commands::{apply, apply_with_retries, create_chat};
 use super::database::Database;
 use super::private_server::{PrivateDatabaseServer, TIMEOUT};
-use chat::adapters::sql::open_mysql;
-use chat::error::{Error, Result};
-use chat::rows::CommandOutcome;
+use adapters::sql::open_mysql;
 use futures::future::join_all;
+use model::error::{Error, Result};
+use model::rows::CommandOutcome;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 

@@ -3,8 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
-use chat::adapters::sql::{DatabaseOwner, Migrated, migrate, migrate_for};
-use chat::error::Error;
+use adapters::sql::{DatabaseOwner, Migrated, migrate, migrate_for};
+use model::error::Error;
 
 async fn a_database_belongs_to_one_system_until_another_adopts_it(server: &str) {
     let Some(database) = Database::empty(server).await else {

@@ -1,11 +1,12 @@
 //! Conformance tests of `SqlNumbers` on both servers, and of `MemoryNumbers` with blocks from MySQL.
 
 use super::database::Database;
-use chat::adapters::memory_numbers::MemoryNumbers;
-use chat::adapters::sql::SqlNumbers;
-use chat::conformance::{self, servers};
-use chat::ports::Numbers;
+use crate::conformance;
+use adapters::memory::numbers::MemoryNumbers;
+use adapters::sql::SqlNumbers;
+use ports::Numbers;
 use std::sync::Arc;
+use testkit::servers;
 
 macro_rules! promises {
     ($($promise:ident),* $(,)?) => {
@@ -32,4 +33,4 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_numbers!(promises);
+crate::promises_of_numbers!(promises);

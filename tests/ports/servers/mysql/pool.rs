@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
-use chat::adapters::sql::{SqlStore, open_mysql};
-use chat::conformance::servers::MARIADB;
-use chat::error::Error;
+use adapters::sql::{SqlStore, open_mysql};
 use futures::future::select_all;
+use model::error::Error;
 use std::time::Duration;
+use testkit::servers::MARIADB;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 

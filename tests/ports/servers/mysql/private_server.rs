@@ -2,12 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
-use chat::conformance::private_server::PrivateServer;
+use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
+use model::endpoint::{Endpoint, Trust};
 use sqlx::{AnyConnection, Connection, Executor};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
+use testkit::private_server::PrivateServer;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 

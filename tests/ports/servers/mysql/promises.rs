@@ -1,7 +1,8 @@
 //! Conformance tests of the store on both servers, each with a database of its own.
 
 use super::database::Database;
-use chat::conformance::{self, Store, servers};
+use crate::conformance::{self, Store};
+use testkit::servers;
 
 macro_rules! promises {
     ($port:ident: $($promise:ident),* $(,)?) => {
@@ -26,4 +27,4 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_the_store!(promises);
+crate::promises_of_the_store!(promises);

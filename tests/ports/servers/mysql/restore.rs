@@ -3,10 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
-use chat::adapters::sql::{RaisedSequences, after_restore};
-use chat::clock;
-use chat::model::{AppId, ChatKey, Number, Scope};
-use chat::ports::{BlockRequest, ChangeLog, Sequences, Upkeep, Webhooks};
+use adapters::sql::{RaisedSequences, after_restore};
+use model::{AppId, ChatKey, Number, Scope, clock};
+use ports::{BlockRequest, ChangeLog, Sequences, Upkeep, Webhooks};
 
 /// How long ago the last row of the backup was written.
 const AGE_S: i64 = 500;

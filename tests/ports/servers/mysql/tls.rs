@@ -3,12 +3,12 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::sql::{MysqlSettings, open_mysql};
-use chat::conformance::servers;
-use chat::error::{Error, Result};
+use adapters::sql::{MysqlSettings, open_mysql};
+use model::endpoint::{Endpoint, Trust};
+use model::error::{Error, Result};
 use secrecy::ExposeSecret;
 use std::path::PathBuf;
+use testkit::servers;
 
 /// Whether a store at this address, with these parameters, is ready.
 async fn ready(

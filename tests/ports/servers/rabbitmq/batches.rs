@@ -2,9 +2,9 @@
 
 use super::commands::{ack_until, consume, message, next_delivery, number_of};
 use super::virtual_host::{VirtualHost, in_virtual_host};
-use chat::command::{Queue, encode};
-use chat::error::Error;
-use chat::ports::{DeadLetterReason, Deliveries};
+use model::command::{DeadLetterReason, Queue, encode};
+use model::error::Error;
+use ports::Deliveries;
 use serde_json::json;
 
 /// Publishes these commands as one message.

@@ -1,11 +1,11 @@
 //! Helpers to publish commands and to consume deliveries.
 
-use chat::command::{
+use model::command::{
     Command, CreateChat, DeleteMessage, Envelope, IndexRows, Origin, Queue, VERSION,
 };
-use chat::error::{Error, Result};
-use chat::model::{AppId, ChatKey, Millis, Number, Rev, Uid};
-use chat::ports::{Deliveries, Delivery, Publisher, Subscriber};
+use model::error::{Error, Result};
+use model::{AppId, ChatKey, Millis, Number, Rev, Uid};
+use ports::{Deliveries, Delivery, Publisher, Subscriber};
 use std::time::Duration;
 
 /// The maximum time until a delivery arrives.

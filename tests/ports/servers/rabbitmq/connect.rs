@@ -2,12 +2,12 @@
 
 use super::commands::{TIMEOUT, consume, message, next_delivery, publish};
 use super::virtual_host::{VirtualHost, in_virtual_host, wait_until_ready};
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use chat::command::Queue;
-use chat::conformance::servers;
-use chat::ports::Publisher;
+use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
+use model::command::Queue;
+use model::endpoint::{Endpoint, Trust};
+use ports::Publisher;
 use std::time::{Duration, Instant};
+use testkit::servers;
 
 fn settings(host: &VirtualHost, url: String, ca_pem: Option<Vec<u8>>) -> RabbitSettings {
     let trust = Trust {

@@ -4,16 +4,16 @@ use super::commands::{
     TIMEOUT, ack_until, consume, message, next_delivery, publish, publish_until_confirmed,
 };
 use super::virtual_host::{VirtualHost, wait_until_ready};
-use chat::adapters::rabbitmq::RabbitQueue;
-use chat::command::Queue;
-use chat::conformance::private_server::PrivateServer;
-use chat::conformance::servers::RABBITMQ;
-use chat::error::Error;
-use chat::ports::Publisher;
+use adapters::rabbitmq::RabbitQueue;
+use model::command::Queue;
+use model::error::Error;
+use ports::Publisher;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use testkit::private_server::PrivateServer;
+use testkit::servers::RABBITMQ;
 
 /// Publishes one message after the other until `stop` is set, and records the confirmed ones.
 #[derive(Clone, Default)]

@@ -1,9 +1,9 @@
 //! Notifications about changes, from workers to every process that serves readers.
 
 use super::virtual_host::{TIMEOUT, in_virtual_host};
-use chat::adapters::rabbitmq::RabbitQueue;
-use chat::model::{AppId, Number, Signal, SignalKind, User};
-use chat::ports::{ChangeNotifier, Notification};
+use adapters::rabbitmq::RabbitQueue;
+use model::{AppId, Number, Signal, SignalKind, User};
+use ports::{ChangeNotifier, Notification};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 

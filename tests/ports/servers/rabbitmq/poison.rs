@@ -2,11 +2,10 @@
 
 use super::commands::{TIMEOUT, ack_until, consume, message, next_delivery, number_of, publish};
 use super::virtual_host::in_virtual_host;
-use chat::adapters::rabbitmq::{DeadLetter, DeadLetterFilter, RabbitQueue};
-use chat::command::{DecodeError, Queue, VERSION};
-use chat::error::Error;
-use chat::ports::DeadLetterReason;
+use adapters::rabbitmq::{DeadLetter, DeadLetterFilter, RabbitQueue};
 use futures::FutureExt;
+use model::command::{DeadLetterReason, DecodeError, Queue, VERSION};
+use model::error::Error;
 use std::time::{Duration, Instant};
 
 /// Waits until there are `count` dead letters.

@@ -5,11 +5,11 @@ use super::commands::{
     publish_until_confirmed,
 };
 use super::virtual_host::{VirtualHost, in_virtual_host, wait_until_ready};
-use chat::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use chat::command::Queue;
-use chat::error::Error;
-use chat::ports::Publisher;
+use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
 use futures::future::join_all;
+use model::command::Queue;
+use model::error::Error;
+use ports::Publisher;
 use reqwest::Method;
 use serde_json::json;
 use std::time::{Duration, Instant};

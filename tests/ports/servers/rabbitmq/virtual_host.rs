@@ -1,12 +1,12 @@
 //! A virtual host for one test, deleted at the end of the test even if it fails.
 
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::rabbitmq::{RabbitQueue, RabbitSettings};
-use chat::conformance::private_server::PrivateServer;
-use chat::conformance::servers::{self, RABBITMQ, RABBITMQ_MANAGEMENT};
-use chat::ports::Publisher;
+use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
+use model::endpoint::{Endpoint, Trust};
+use ports::Publisher;
 use std::future::Future;
 use std::time::{Duration, Instant};
+use testkit::private_server::PrivateServer;
+use testkit::servers::{self, RABBITMQ, RABBITMQ_MANAGEMENT};
 
 /// How long a test waits for the server.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);

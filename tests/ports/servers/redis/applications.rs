@@ -2,10 +2,10 @@
 
 use super::private_redis::PrivateRedis;
 use super::{Shared, endpoint};
-use chat::adapters::redis::{CachedApplications, RedisServer};
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::conformance::{self, Store};
-use chat::ports::ApplicationRecords;
+use crate::conformance::{self, Store};
+use adapters::redis::{CachedApplications, RedisServer};
+use adapters::sql::{SqlStore, open_sqlite};
+use ports::ApplicationRecords;
 use std::sync::Arc;
 use tempfile::TempDir;
 

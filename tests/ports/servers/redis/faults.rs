@@ -1,12 +1,12 @@
 //! No number is given twice, and numbers keep rising, however Redis fails.
 
 use super::private_redis::PrivateRedis;
-use chat::adapters::redis::{RedisLimiter, RedisNumbers};
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::error::Error;
-use chat::model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
-use chat::ops::limits::Rate;
-use chat::ports::{IdempotencyClaim, Limiter, NumberGrant, Numbers, Sequences};
+use adapters::redis::{RedisLimiter, RedisNumbers};
+use adapters::sql::{SqlStore, open_sqlite};
+use model::error::Error;
+use model::rates::Rate;
+use model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
+use ports::{IdempotencyClaim, Limiter, NumberGrant, Numbers, Sequences};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};

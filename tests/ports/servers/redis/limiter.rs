@@ -1,11 +1,11 @@
 //! Conformance tests of `RedisLimiter`, and a test that its script computes the same as `ops::limits`.
 
 use super::Shared;
-use chat::adapters::redis::RedisLimiter;
-use chat::conformance;
-use chat::model::Millis;
-use chat::ops::limits::{self, Rate};
-use chat::ports::Limiter;
+use crate::conformance;
+use adapters::redis::RedisLimiter;
+use model::Millis;
+use model::rates::{self, Rate};
+use ports::Limiter;
 use std::sync::Arc;
 
 macro_rules! promises {
@@ -19,7 +19,7 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_limiter!(promises);
+crate::promises_of_limiter!(promises);
 
 #[tokio::test]
 async fn the_script_computes_the_same_verdicts_as_the_rules() {
@@ -38,7 +38,7 @@ async fn the_script_computes_the_same_verdicts_as_the_rules() {
             // Time may also go back, as real clocks do.
             let step = rand::random_range(-200..[2, 700, 5_000][rand::random_range(0..3)]);
             now = now.plus(step);
-            let (expected, after) = limits::take(tat, rate, now);
+            let (expected, after) = rates::take(tat, rate, now);
             tat = after;
             let verdict = limiter.take(&bucket, rate, now).await;
             assert_eq!(verdict, expected, "{rate:?} at {now:?}");

@@ -1,16 +1,14 @@
 //! Conformance tests of `RedisNumbers`, with blocks of several sizes from SQLite, and with blocks from MySQL.
 
 use super::Shared;
+use crate::conformance;
+use adapters::redis::RedisNumbers;
+use adapters::sql::{SqlStore, open_sqlite};
 use async_trait::async_trait;
-use chat::adapters::redis::RedisNumbers;
-use chat::adapters::sql::{SqlStore, open_sqlite};
-use chat::conformance;
-use chat::error::{Error, Result};
-use chat::model::{AppId, Fingerprint, Number, Scope, TenantId, Uid};
-use chat::ports::{
-    Block, BlockRequest, NumberGrant, Numbers, Sequences, StoredRequest, UnusedNumbers,
-};
 use futures::future::join_all;
+use model::error::{Error, Result};
+use model::{AppId, Fingerprint, Number, Scope, TenantId, Uid};
+use ports::{Block, BlockRequest, NumberGrant, Numbers, Sequences, StoredRequest, UnusedNumbers};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -45,13 +43,13 @@ macro_rules! promises {
     };
 }
 
-chat::promises_of_numbers!(promises);
+crate::promises_of_numbers!(promises);
 promises!(@in remembering, 7, during_a_deletion_a_chat_counts_as_live_for_one_second);
 
 mod blocks_of_mysql {
     use super::*;
-    use crate::mysql::database::Database;
-    use chat::conformance::servers;
+    use crate::servers::mysql::database::Database;
+    use testkit::servers;
 
     macro_rules! promises {
         ($($promise:ident),* $(,)?) => {
@@ -72,7 +70,7 @@ mod blocks_of_mysql {
         };
     }
 
-    chat::promises_of_numbers!(promises);
+    crate::promises_of_numbers!(promises);
 }
 
 /// `Sequences` on SQLite that counts reservations. With `first_hangs` the first reservation never returns,

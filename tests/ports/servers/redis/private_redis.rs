@@ -1,10 +1,10 @@
 //! A Redis server for one test, with the calls that tests of the adapters need.
 
 use super::endpoint;
-use chat::adapters::redis::RedisServer;
-use chat::conformance::private_server::PrivateServer;
-use chat::conformance::servers::REDIS;
+use adapters::redis::RedisServer;
 use std::ops::{Deref, DerefMut};
+use testkit::private_server::PrivateServer;
+use testkit::servers::REDIS;
 
 pub(crate) struct PrivateRedis(PrivateServer);
 

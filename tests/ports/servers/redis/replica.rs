@@ -1,10 +1,10 @@
 //! A replica that takes over may lack the last numbers (W10), and the old master may keep running beside it.
 
 use super::private_redis::PrivateRedis;
-use chat::adapters::redis::RedisNumbers;
-use chat::adapters::sql::open_sqlite;
-use chat::model::{AppId, Scope};
-use chat::ports::{NumberGrant, Numbers};
+use adapters::redis::RedisNumbers;
+use adapters::sql::open_sqlite;
+use model::{AppId, Scope};
+use ports::{NumberGrant, Numbers};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,12 +3,12 @@
 
 use super::endpoint;
 use super::private_redis::PrivateRedis;
-use chat::adapters::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
-use chat::adapters::sql::open_sqlite;
-use chat::conformance::{Store, application_cache};
-use chat::model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
-use chat::ops::limits::Rate;
-use chat::ports::{ApplicationRecords, IdempotencyClaim, Limiter, NumberGrant, Numbers};
+use crate::conformance::{Store, application_cache};
+use adapters::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
+use adapters::sql::open_sqlite;
+use model::rates::Rate;
+use model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
+use ports::{ApplicationRecords, IdempotencyClaim, Limiter, NumberGrant, Numbers};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

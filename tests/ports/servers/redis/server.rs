@@ -2,10 +2,10 @@
 
 use super::private_redis::PrivateRedis;
 use super::{Shared, endpoint};
-use chat::adapters::endpoint::{Endpoint, Trust};
-use chat::adapters::redis::RedisServer;
-use chat::conformance::servers;
-use chat::error::Error;
+use adapters::redis::RedisServer;
+use model::endpoint::{Endpoint, Trust};
+use model::error::Error;
+use testkit::servers;
 
 fn refusal(endpoint: &Endpoint) -> String {
     match RedisServer::open(endpoint, "test") {

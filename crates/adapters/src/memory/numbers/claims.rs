@@ -1,9 +1,9 @@
 //! Recent requests with idempotency keys. The stored row decides what a key means; these records are used until
 //! the row is stored, and for a while after.
 
-use crate::adapters::memory_queue::PUBLISH_DEADLINE;
-use crate::model::{Fingerprint, Millis, Number, Uid};
-use crate::ports::{IdempotencyClaim, NumberGrant};
+use crate::memory::queue::PUBLISH_DEADLINE;
+use model::{Fingerprint, Millis, Number, Uid};
+use ports::{IdempotencyClaim, NumberGrant};
 use std::collections::{HashMap, VecDeque};
 
 /// The maximum number of claims; the oldest are removed first. A retried create is then recognized by its row, and
@@ -11,7 +11,7 @@ use std::collections::{HashMap, VecDeque};
 const MOST_CLAIMS: usize = 65_536;
 
 #[derive(Default)]
-pub(in crate::adapters) struct Claims {
+pub(crate) struct Claims {
     by_uid: HashMap<Uid, Record>,
     oldest_first: VecDeque<Uid>,
 }
@@ -24,14 +24,14 @@ struct Record {
     at: Millis,
 }
 
-pub(in crate::adapters) enum Seen {
+pub(crate) enum Seen {
     Never,
     Before(NumberGrant),
 }
 
 impl Claims {
     /// Records a claim. If there was one with this uid before, returns its result.
-    pub(in crate::adapters) fn begin(&mut self, claim: &IdempotencyClaim) -> Seen {
+    pub(crate) fn begin(&mut self, claim: &IdempotencyClaim) -> Seen {
         let deadline_ms = i64::try_from(PUBLISH_DEADLINE.as_millis()).unwrap_or(i64::MAX);
         if let Some(record) = self.by_uid.get_mut(&claim.uid) {
             let left_ms = record.at.get() + deadline_ms - claim.now.get();
@@ -66,25 +66,25 @@ impl Claims {
         Seen::Never
     }
 
-    pub(in crate::adapters) fn given(&mut self, uid: Uid, number: Number) {
+    pub(crate) fn given(&mut self, uid: Uid, number: Number) {
         if let Some(record) = self.by_uid.get_mut(&uid) {
             record.number = Some(number);
         }
     }
 
-    pub(in crate::adapters) fn settled(&mut self, uid: Uid, number: Number) {
+    pub(crate) fn settled(&mut self, uid: Uid, number: Number) {
         if let Some(record) = self.under(uid, number) {
             record.settled = true;
         }
     }
 
-    pub(in crate::adapters) fn has_number(&self, uid: Uid) -> bool {
+    pub(crate) fn has_number(&self, uid: Uid) -> bool {
         let record = self.by_uid.get(&uid);
         record.is_some_and(|record| record.number.is_some())
     }
 
     /// Treats the claim as if its deadline had passed.
-    pub(in crate::adapters) fn released(&mut self, uid: Uid, number: Number) {
+    pub(crate) fn released(&mut self, uid: Uid, number: Number) {
         if let Some(record) = self.under(uid, number) {
             record.at = Millis::new(i64::MIN / 2);
         }
@@ -96,7 +96,7 @@ impl Claims {
         record.filter(|record| record.number == Some(number))
     }
 
-    pub(in crate::adapters) fn forget(&mut self, uid: Uid) {
+    pub(crate) fn forget(&mut self, uid: Uid) {
         self.by_uid.remove(&uid);
         self.oldest_first.retain(|kept| *kept != uid);
     }

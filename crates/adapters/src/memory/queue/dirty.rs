@@ -2,17 +2,16 @@
 //!
 //! The set is lost when the process ends. The comparison of store and index at the next start finds these rows.
 
-use crate::clock;
-use crate::command::{Command, Envelope, IndexRows, Origin, VERSION};
-use crate::error::{Error, Result};
-use crate::metrics;
-use crate::model::MessageKey;
-use crate::ports::{DeadLetterReason, Deliveries, Delivery, Settle};
 use async_trait::async_trait;
+use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, VERSION};
+use model::error::{Error, Result};
+use model::{MessageKey, clock};
+use ports::{Deliveries, Delivery, Settle};
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
+use telemetry::metrics;
 use tokio::sync::Notify;
 
 /// The maximum number of keys (about 5 MB). With more, the set is emptied, and store and index are compared instead.
@@ -203,7 +202,7 @@ impl Settle for DirtyDelivery {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, Number};
+    use model::{AppId, Number};
 
     fn row(number: u64) -> Vec<MessageKey> {
         let chat = AppId::from_stored(1).chat(Number::new(1).unwrap());

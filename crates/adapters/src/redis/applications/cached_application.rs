@@ -1,11 +1,11 @@
 //! The text format of a cached application. An entry that cannot be parsed, for example one of another
 //! release, counts as not cached.
 
-use crate::error::{Error, Result};
-use crate::model::{Access, AppId, KeyId, Millis, Quota, Token, Usage};
-use crate::ports::{ApplicationRecord, KeyRecord};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::error::{Error, Result};
+use model::{Access, AppId, KeyId, KeyRecord, Millis, Quota, Token, Usage};
+use ports::ApplicationRecord;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]

@@ -1,5 +1,5 @@
 -- Counts requests against rate limit buckets. The requests of a group share their buckets. Each counts against one bucket
--- after the other, up to the first that refuses it. Decides the same as `ops::limits::take`, in whole microseconds.
+-- after the other, up to the first that refuses it. Decides the same as `model::rates::take`, in whole microseconds.
 -- KEYS: the buckets of all groups. ARGV: for each group the time in microseconds, or empty to use this server's clock;
 -- the number of requests; the number of buckets; then interval and burst of each bucket, and how many requests it has
 -- allowed that were not counted here.

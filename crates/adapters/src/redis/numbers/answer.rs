@@ -1,7 +1,7 @@
 //! The answers of `allocate.lua`: a word, followed by its values.
 
-use crate::model::Number;
-use crate::ports::NumberGrant;
+use model::Number;
+use ports::NumberGrant;
 use std::str::SplitAsciiWhitespace;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

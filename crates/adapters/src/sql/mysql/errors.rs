@@ -2,8 +2,8 @@
 //! (<https://dev.mysql.com/doc/mysql-errors/9.0/en/server-error-reference.html>,
 //! <https://mariadb.com/kb/en/mariadb-error-code-reference/>).
 
-use crate::adapters::endpoint::{CHECK_ADDRESS, CHECK_DATABASE, RUN_MIGRATE};
-use crate::error::Error;
+use model::endpoint::{CHECK_ADDRESS, CHECK_DATABASE, RUN_MIGRATE};
+use model::error::Error;
 use sqlx::mysql::MySqlDatabaseError;
 use std::io;
 

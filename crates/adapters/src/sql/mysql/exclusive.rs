@@ -4,7 +4,7 @@
 
 use super::super::SqlStore;
 use super::super::decode::ColumnReader;
-use crate::error::Result;
+use model::error::Result;
 use sqlx::{Connection, Executor};
 use std::time::Duration;
 

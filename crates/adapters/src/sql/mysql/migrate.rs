@@ -10,15 +10,14 @@ use super::super::schema::SCHEMA;
 use super::{
     BEGIN_SESSION, CONNECT_TIMEOUT, MysqlSettings, errors, open_mysql, options, with_timeout,
 };
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::model::InvalidValue;
+use model::error::{Error, Result};
+use model::{InvalidValue, clock};
 use sqlx::any::AnyConnectOptions;
 use sqlx::migrate::{MigrateError, Migrator};
 use sqlx::{AnyConnection, Connection, Executor};
 use std::time::Duration;
 
-static MIGRATIONS: Migrator = sqlx::migrate!("../migrations/mysql");
+static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/mysql");
 
 /// Lets only one migration of a database run at a time; waits up to 60 seconds.
 const LOCK: &str = "SELECT GET_LOCK(CONCAT('chat.migrate.', LEFT(SHA2(DATABASE(), 256), 40)), 60)";

@@ -1,9 +1,9 @@
 //! The dialect of SQLite and the meaning of its errors.
 
 use super::super::dialect::Dialect;
-use crate::error::Error;
+use model::error::Error;
 
-pub(in crate::adapters::sql) static SQLITE: Dialect = Dialect {
+pub(in crate::sql) static SQLITE: Dialect = Dialect {
     begin_read: "BEGIN",
     begin_write: "BEGIN IMMEDIATE",
     lock: "",

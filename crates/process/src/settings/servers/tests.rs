@@ -1,7 +1,7 @@
 //! Tests of the addresses of servers, and of the conditions for connections without TLS.
 
 use super::*;
-use crate::config::tests::parse;
+use crate::settings::tests::parse;
 
 /// Settings with valid addresses.
 fn settings(flags: &[&str]) -> ServerSettings {

@@ -1,7 +1,7 @@
 //! Tests of the URL that traces are sent to, and of the collectors that are trusted.
 
 use super::*;
-use crate::adapters::endpoint::Trust;
+use model::endpoint::Trust;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
@@ -78,7 +78,7 @@ struct Certificates {
 
 /// The certificates of the servers that tests run against.
 fn certificates() -> Certificates {
-    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/certificates");
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/certificates");
     let file = |name: &str| std::fs::read(format!("{directory}/{name}")).unwrap();
     let chain = CertificateDer::from_pem_slice(&file("server.pem")).unwrap();
     let secret = PrivateKeyDer::from_pem_slice(&file("server.key")).unwrap();

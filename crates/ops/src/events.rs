@@ -1,0 +1,27 @@
+//! Following the events of an application. `live` distributes them.
+
+use crate::Ops;
+use crate::live::{Listener, Membership};
+use model::error::Result;
+use model::{EventId, TenantId, User};
+
+impl Ops {
+    /// Follows the changes of an application: those after the event `after`, or those from now on. With `user`, only those that
+    /// this user may see.
+    pub async fn listen(
+        &self,
+        tenant: TenantId,
+        user: Option<User>,
+        after: Option<EventId>,
+    ) -> Result<Listener> {
+        let listener = Listener::open(&self.hub, tenant.app(), after).await?;
+        let (members, reading) = (&self.ports.members, &self.hub.reading_members);
+        Ok(match user {
+            Some(user) => {
+                let membership = Membership::new(members.clone(), reading.clone(), tenant, user);
+                listener.of_user(membership)
+            }
+            None => listener,
+        })
+    }
+}

@@ -1,0 +1,34 @@
+//! The rules of the chat: what a request or a delivery does. This crate knows only the traits in `ports`.
+//!
+//! Handlers call the methods of `Ops`, which are spread over the files below, one subject each. The functions
+//! that a worker calls (`persist`, `index`, `counts`, `gaps`) take the ports they need.
+
+mod accept;
+mod applications;
+mod changes;
+mod chats;
+pub mod counts;
+mod cpu;
+mod events;
+pub mod gaps;
+pub mod index;
+mod keys;
+mod known_applications;
+pub mod live;
+mod maybe_stored;
+mod members;
+mod messages;
+pub mod persist;
+mod quota;
+pub mod reindex;
+mod search;
+mod state;
+pub mod webhooks;
+
+pub use applications::{Caller, CreatedApplication, Credential};
+pub use changes::{Change, ChangeOptions};
+pub use chats::{ChatEdit, NewChat};
+pub use maybe_stored::MaybeStored;
+pub use messages::{MessageEdit, MessageStatus, NewMessage, Status};
+pub use search::{FoundMessage, SearchInput, SearchPage};
+pub use state::Ops;

@@ -1,0 +1,27 @@
+//! What all requests of a process share.
+
+use crate::cpu::CpuLimiter;
+use crate::known_applications::KnownApplications;
+use crate::live::Hub;
+use ports::Ports;
+use std::sync::Arc;
+
+/// The operations behind the API, as methods that its handlers call. Cheap to clone.
+#[derive(Clone)]
+pub struct Ops {
+    pub(crate) ports: Arc<Ports>,
+    pub(crate) known: Arc<KnownApplications>,
+    pub(crate) cpu: Arc<CpuLimiter>,
+    pub(crate) hub: Arc<Hub>,
+}
+
+impl Ops {
+    pub fn new(ports: Ports) -> Self {
+        Self {
+            hub: Hub::new(ports.change_log.clone(), ports.notifier.clone()),
+            ports: Arc::new(ports),
+            known: Arc::default(),
+            cpu: Arc::default(),
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! What a program measures about itself: metrics for Prometheus, and traces for OpenTelemetry.
+
+pub mod metrics;
+pub mod traces;

@@ -1,0 +1,3 @@
+//! Tests that only read the repository.
+
+mod direction;
