@@ -2,7 +2,6 @@
 
 use crate::client_address::bucket_address;
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use http::{HeaderMap, header};
 use model::clock;
 use model::rates::{Rate, Verdict, take};
@@ -10,6 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use wire::ProblemType;
 
 /// Wrong credentials per second and address. A burst can have twice as many.
 const FAILURES_PER_SECOND: u32 = 20;

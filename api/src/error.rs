@@ -3,40 +3,16 @@
 //! A handler returns an `HttpProblem` inside a response without a body. The middleware knows the
 //! request id and renders the body. An `HttpProblem` never contains the error text of a backend; that text is only logged.
 
-use crate::problem_type::ProblemType;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
 use model::error::Error;
 use model::{GapCause, InvalidValue, Number, Uid};
-use serde::Serialize;
 use std::cell::LazyCell;
-use utoipa::ToSchema;
+use wire::{FieldError, Problem, ProblemType};
 
 /// The field name used for errors that concern the whole body.
 pub(crate) const WHOLE_BODY: &str = "(body)";
-
-/// One invalid value in a request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct FieldError {
-    /// Name of the body field, query or path parameter, or header.
-    pub(crate) field: String,
-    /// What is wrong with it.
-    pub(crate) problem: String,
-    /// What to send instead.
-    pub(crate) fix: String,
-}
-
-impl FieldError {
-    /// `field` is shortened, because it can be a name that the client made up.
-    pub(crate) fn new(field: &str, invalid: InvalidValue) -> Self {
-        Self {
-            field: field.chars().take(100).collect(),
-            problem: invalid.problem,
-            fix: invalid.fix,
-        }
-    }
-}
 
 /// The most invalid fields that a response lists. Otherwise a short request could cause a long response.
 const MAX_ERRORS: usize = 20;
@@ -161,25 +137,20 @@ impl HttpProblem {
 
     /// Builds the response with its body. `request_id` must be visible ASCII.
     pub(crate) fn render(self, request_id: &str) -> Response {
-        let (status, _, title) = self.problem_type.definition();
         let object = self.object.unwrap_or_default();
-        let document = ProblemDocument {
-            r#type: self.problem_type.urn(),
-            title: title.to_owned(),
-            status: status.as_u16(),
-            detail: self.detail,
-            instance: request_id.to_owned(),
+        let document = Problem {
             errors: self.errors,
             number: object.number.map(Number::get),
             id: object.id.map(|id| id.to_string()),
-            cause: object.cause.map(GapCause::as_str),
+            cause: object.cause.map(|cause| cause.as_str().to_owned()),
+            ..Problem::new(self.problem_type, self.detail, request_id)
         };
         let body = serde_json::to_vec(&document).expect("a problem has only strings and numbers");
-        let mut response = (status, Bytes::from(body)).into_response();
+        let mut response = (self.problem_type.status(), Bytes::from(body)).into_response();
         let headers = response.headers_mut();
         headers.insert(
             header::CONTENT_TYPE,
-            HeaderValue::from_static("application/problem+json"),
+            HeaderValue::from_static(Problem::MEDIA_TYPE),
         );
         if let Some(seconds) = self.retry_after_s {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
@@ -313,35 +284,6 @@ impl From<Error> for HttpProblem {
             }
         }
     }
-}
-
-/// Problem details (RFC 9457): the body of every response with a status of 400 or higher.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Problem)]
-pub(crate) struct ProblemDocument {
-    /// `urn:chatsystem:problem:` and the name of the problem type.
-    r#type: String,
-    /// A summary that is the same for every problem of this type.
-    title: String,
-    /// The status of the response.
-    #[schema(minimum = 400, maximum = 599)]
-    status: u16,
-    /// Details of this occurrence.
-    detail: String,
-    /// The request id.
-    instance: String,
-    /// The invalid fields; empty if the problem is not about fields.
-    errors: Vec<FieldError>,
-    /// With `outcome-unknown`: the number that the object has if it was stored.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    number: Option<u64>,
-    /// With `outcome-unknown`: the id that the object has if it was stored.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    id: Option<String>,
-    /// With `never-stored`: why nothing was stored under the number.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
-    cause: Option<&'static str>,
 }
 
 #[cfg(test)]

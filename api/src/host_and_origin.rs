@@ -2,12 +2,12 @@
 //! that is open in a browser on it. Forms of other pages are also refused with keys.
 
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::request::media_type::MediaType;
 use crate::settings::ApiSettings;
 use http::{HeaderMap, HeaderValue, Method, Uri, header};
 use process::settings::Auth;
 use std::net::Ipv4Addr;
+use wire::ProblemType;
 
 pub(crate) fn refuse_foreign_pages(
     settings: &ApiSettings,

@@ -16,9 +16,7 @@ mod middleware;
 mod openapi;
 mod page;
 mod paths;
-mod problem_type;
 mod request;
-mod resources;
 mod responses;
 mod router;
 mod routes;
@@ -29,7 +27,6 @@ mod streams;
 mod trace_context;
 
 pub use router::{document, router};
-pub use routes::events::event_json;
 pub use routes::health::{admin_router, serve_admin};
 pub use serve::{ServeLimits, serve};
 pub use settings::ApiSettings;

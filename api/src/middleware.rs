@@ -9,7 +9,6 @@ use crate::error::HttpProblem;
 use crate::host_and_origin::{refuse_foreign_forms, refuse_foreign_pages};
 use crate::limits::{self, RateLimitKey};
 use crate::paths;
-use crate::problem_type::ProblemType;
 use crate::serve::Connection;
 use crate::state::ApiState;
 use crate::trace_context::{
@@ -26,6 +25,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use telemetry::traces;
+use wire::ProblemType;
 
 /// The status in logs and metrics if the client disconnects before the response, as in nginx.
 const DISCONNECTED: u16 = 499;

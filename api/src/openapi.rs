@@ -6,16 +6,14 @@
 
 mod events;
 
-use crate::error::ProblemDocument;
-use crate::problem_type::ProblemType;
 use crate::request::conditions::IF_MATCH;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 use crate::request::path::{CHAT, KEY, MESSAGE, TOKEN, USER};
 use crate::request::query::CAN_BE_EMPTY;
-use crate::resources::{ChatMember, DeletedChat, DeletedMessage, ReadPosition};
 use crate::routes::webhooks::WEBHOOK;
 use serde_json::{Map, Value, json};
 use utoipa::openapi::OpenApi;
+use wire::{ChatMember, DeletedChat, DeletedMessage, Problem, ProblemType, ReadPosition};
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -27,7 +25,7 @@ use utoipa::openapi::OpenApi;
             If the server runs without keys (on loopback only), no credentials are needed.",
     ),
     servers((url = "/", description = "The server of this document.")),
-    components(schemas(ProblemDocument, ChatMember, DeletedChat, DeletedMessage, ReadPosition)),
+    components(schemas(Problem, ChatMember, DeletedChat, DeletedMessage, ReadPosition)),
     tags(
         (name = "applications", description = "Applications. None can access the data of another."),
         (name = "keys", description = "Credentials for one application."),
@@ -69,8 +67,7 @@ fn complete_components(components: &mut Value) {
     flatten(schemas);
     close(schemas);
     add_examples(schemas);
-    schemas["Problem"]["properties"]["type"]["enum"] =
-        ProblemType::ALL.map(ProblemType::urn).to_vec().into();
+    schemas["Problem"]["properties"]["type"]["enum"] = ProblemType::urns().into();
     components["securitySchemes"] = json!({
         "application_key": {
             "type": "http", "scheme": "bearer",

@@ -1,6 +1,5 @@
 //! The responses that several routes have in common: lists, and what is accepted but not stored yet.
 
-use crate::request::fields::Field;
 use crate::request::query::encode;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -8,77 +7,7 @@ use http::{HeaderValue, StatusCode, Uri, header};
 use model::Number;
 use ops::Change;
 use serde::Serialize;
-use serde_json::json;
-use std::borrow::Cow;
-use utoipa::openapi::{RefOr, Schema};
-use utoipa::{PartialSchema, ToSchema};
-
-/// A page of a list. `C` is the type of its cursor.
-#[derive(Serialize)]
-pub(crate) struct List<T, C = Number> {
-    pub(crate) data: Vec<T>,
-    /// `after` of the next page.
-    pub(crate) next: Option<C>,
-}
-
-/// By hand, because utoipa's derive would name the schema of `List<Chat>` `List_Chat_Number`.
-impl<T: ToSchema, C: Field> ToSchema for List<T, C> {
-    fn name() -> Cow<'static, str> {
-        format!("{}List", T::name()).into()
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        schemas.push((T::name().into(), T::schema()));
-        T::schemas(schemas);
-    }
-}
-
-impl<T: ToSchema, C: Field> PartialSchema for List<T, C> {
-    fn schema() -> RefOr<Schema> {
-        let mut next = <Option<C>>::schema();
-        next["description"] = "`after` of the next page; null on the last page.".into();
-        let item = json!({ "$ref": format!("#/components/schemas/{}", T::name()) });
-        let schema = json!({
-            "type": "object",
-            "properties": { "data": { "type": "array", "items": item }, "next": next },
-        });
-        serde_json::from_value(schema).expect("it is a valid schema")
-    }
-}
-
-/// The status of everything that is accepted but not stored yet.
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = Processing)]
-pub(crate) enum ProcessingStatus {
-    Processing,
-}
-
-/// An accepted create, edit or delete: it cannot be lost, and will be stored soon.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Accepted {
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    number: u64,
-    #[schema(format = "uuid")]
-    id: String,
-    /// 0 for a create; each edit and delete has a higher one.
-    #[schema(minimum = 0)]
-    rev: u64,
-    status: ProcessingStatus,
-}
-
-/// A chat or message that is accepted but not stored yet.
-#[derive(Serialize, ToSchema)]
-#[schema(as = NotYet)]
-pub(crate) struct NotYetStored {
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    number: u64,
-    /// Always null.
-    id: Option<String>,
-    /// Always null.
-    rev: Option<u64>,
-    status: ProcessingStatus,
-}
+use wire::{Accepted, List, NotYetStored};
 
 pub(crate) fn json<T: Serialize>(status: StatusCode, body: &T) -> Response {
     (status, Json(body)).into_response()
@@ -86,14 +15,9 @@ pub(crate) fn json<T: Serialize>(status: StatusCode, body: &T) -> Response {
 
 /// The response to an accepted create, edit or delete of the object at `location`.
 fn accepted(status: StatusCode, location: &str, accepted: model::Accepted) -> Response {
-    let body = Accepted {
-        number: accepted.number.get(),
-        id: accepted.uid.to_string(),
-        rev: accepted.rev.get(),
-        status: ProcessingStatus::Processing,
-    };
+    let (replayed, body) = (accepted.replayed, Accepted::from(accepted));
     let mut response = json(status, &body);
-    set_location(&mut response, location, accepted.replayed);
+    set_location(&mut response, location, replayed);
     response
 }
 
@@ -124,13 +48,7 @@ pub(crate) fn deleted(location: &str, deletion: Change<()>) -> Response {
 
 /// The response to a read of an object that is accepted but not stored yet.
 pub(crate) fn not_yet_stored(number: Number) -> Response {
-    let body = NotYetStored {
-        number: number.get(),
-        id: None,
-        rev: None,
-        status: ProcessingStatus::Processing,
-    };
-    let mut response = json(StatusCode::ACCEPTED, &body);
+    let mut response = json(StatusCode::ACCEPTED, &NotYetStored::from(number));
     let headers = response.headers_mut();
     headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
     response

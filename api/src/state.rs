@@ -2,13 +2,13 @@
 
 use crate::auth_failures::AuthFailures;
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::settings::ApiSettings;
 use crate::streams::StreamPermits;
 use ops::Ops;
 use ports::Limiter;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use wire::ProblemType;
 
 pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
 /// Requests processed concurrently. Further requests are refused with 503, not queued.

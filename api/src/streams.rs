@@ -3,13 +3,13 @@
 //! They do not count as requests in progress, nor as connections, but have a limit of their own.
 
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::serve::{Connection, StreamInProgress};
 use model::{AppId, User, clock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use telemetry::metrics;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use wire::ProblemType;
 
 /// The most permits of one user in this process. The others stay free for other users.
 const PERMITS_PER_USER: usize = 10;

@@ -70,7 +70,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     let ops = Ops::new(embedded.ports.clone());
     let admin_server = tokio::spawn(api::serve_admin(admin_listener, health, stop_admin.clone()));
     let webhook_client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
-    let webhook_sender = ops.webhook_sender(webhook_client, api::event_json);
+    let webhook_sender = ops.webhook_sender(webhook_client);
     let webhook_task = tokio::spawn(worker::send_webhooks(webhook_sender, stop.clone()));
     let router = api::router(ops, embedded.limiter.clone(), api_settings);
     let limits = ServeLimits::from(&settings.serving);

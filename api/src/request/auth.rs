@@ -12,7 +12,6 @@ use super::path::{CHAT, TOKEN, path_numbers, path_parameter, path_parameters};
 use crate::context::RequestContext;
 use crate::error::HttpProblem;
 use crate::limits::{self, RateLimitKey};
-use crate::problem_type::ProblemType;
 use crate::state::ApiState;
 use axum::extract::FromRequestParts;
 use futures::TryFutureExt;
@@ -27,6 +26,7 @@ use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
+use wire::ProblemType;
 
 /// An authenticated request for an application or something inside it. As an extractor, it refuses users.
 pub(crate) struct TenantRequest {

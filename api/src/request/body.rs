@@ -5,7 +5,6 @@ use super::form::{self, Pair};
 use super::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
 use crate::context::RequestContext;
 use crate::error::{HttpProblem, WHOLE_BODY};
-use crate::problem_type::ProblemType;
 use crate::serve::BODY_TIMEOUT;
 use crate::state::{ApiState, MAX_BODY_BYTES};
 use axum::body::{Body, HttpBody};
@@ -23,6 +22,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
+use wire::ProblemType;
 
 /// The parsed body of a request.
 pub(crate) struct ParsedBody<T>(pub(crate) T);

@@ -4,12 +4,13 @@
 //! serde's derive is not used because it stops at the first error. Here all errors are reported together, each with a
 //! suggested fix.
 
-use crate::error::{FieldError, HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
+use crate::error::{HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
 use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use wire::FieldError;
 
 /// A type that can be read from the body of a request.
 pub(crate) trait RequestBody: Sized {

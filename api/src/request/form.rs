@@ -1,12 +1,12 @@
 //! Decodes forms into the names and texts of their fields: query strings, and the bodies of `curl --data` and `curl --form`.
 
-use crate::error::{FieldError, HttpProblem};
-use crate::problem_type::ProblemType;
+use crate::error::HttpProblem;
 use http::{HeaderMap, header};
 use model::InvalidValue;
 use multer::Multipart;
 use percent_encoding::percent_decode_str;
 use std::convert::Infallible;
+use wire::{FieldError, ProblemType};
 
 /// The name and the text of a field.
 pub(crate) type Pair = (String, String);

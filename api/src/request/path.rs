@@ -1,10 +1,11 @@
 //! Extractors for the parameters in the path of a request.
 
 use super::fields::parse_whole_number;
-use crate::error::{FieldError, HttpProblem};
+use crate::error::HttpProblem;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http::request::Parts;
 use model::{InvalidValue, Number, User};
+use wire::FieldError;
 
 pub(crate) const TOKEN: &str = "token";
 pub(crate) const CHAT: &str = "chat_number";

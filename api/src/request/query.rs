@@ -2,13 +2,14 @@
 
 use super::fields::parse_in_range;
 use super::form;
-use crate::error::{FieldError, HttpProblem, refuse_invalid, remove_or_use};
+use crate::error::{HttpProblem, refuse_invalid, remove_or_use};
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 use model::{InvalidValue, Number};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
+use wire::FieldError;
 
 /// Parameters whose only purpose is that no cache answers: jQuery adds `_=1700000000`, and Ext JS `_dc=1700000000`.
 const CACHE_BUSTERS: [&str; 2] = ["_", "_dc"];

@@ -10,8 +10,7 @@ use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::Idempotency;
 use crate::request::prefer::WaitPreference;
 use crate::request::query::{NoQuery, Query};
-use crate::resources::{AdminChat, AdminMessage};
-use crate::responses::{List, list_response};
+use crate::responses::list_response;
 use crate::state::ApiState;
 use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
@@ -22,6 +21,7 @@ use ops::{Credential, NewMessage};
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{AdminChat, AdminMessage, List};
 
 type AdminChatList = List<AdminChat, String>;
 type AdminMessageList = List<AdminMessage, String>;

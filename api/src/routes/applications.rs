@@ -8,10 +8,7 @@ use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::{AlreadyIdempotent, Idempotency, NotReplayable};
 use crate::request::path::{KEY, path_parameter};
 use crate::request::query::{NoQuery, Query};
-use crate::resources::{
-    Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, PageMeta,
-};
-use crate::responses::{List, ProcessingStatus, json, set_location, set_next_link};
+use crate::responses::{json, set_location, set_next_link};
 use crate::state::ApiState;
 use axum::extract::{RawPathParams, State};
 use axum::response::{IntoResponse, Response};
@@ -22,6 +19,10 @@ use secrecy::ExposeSecret;
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{
+    Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, List, PageMeta,
+    ProcessingStatus,
+};
 
 type KeyList = List<Key>;
 type ApplicationBody = ParsedBody<NewApplication>;

@@ -9,10 +9,7 @@ use crate::request::idempotency::Idempotency;
 use crate::request::path::ChatNumber;
 use crate::request::prefer::WaitPreference;
 use crate::request::query::{NoQuery, Query};
-use crate::resources::{Chat, Gap};
-use crate::responses::{
-    Accepted, List, NotYetStored, deleted, json, list_response, not_yet_stored, result_or_accepted,
-};
+use crate::responses::{deleted, json, list_response, not_yet_stored, result_or_accepted};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
@@ -22,6 +19,7 @@ use std::sync::Arc;
 use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{Accepted, Chat, Gap, List, NotYetStored};
 
 type ChatList = List<Chat>;
 type GapList = List<Gap>;

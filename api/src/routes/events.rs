@@ -6,7 +6,6 @@ use crate::request::auth::{CallerRequest, TenantRequest, verify};
 use crate::request::long_request::LongRequest;
 use crate::request::prefer::WaitPreference;
 use crate::request::query::Query;
-use crate::resources::{Chat, ChatMember, DeletedChat, DeletedMessage, Message, ReadPosition};
 use crate::responses::json;
 use crate::state::ApiState;
 use crate::streams::StreamPermit;
@@ -17,21 +16,16 @@ use bytes::Bytes;
 use futures::stream;
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use model::error::Error;
-use model::{
-    ChangeKind, ChangedObject, DeletedObject, EventId, InvalidValue, Number, Signal, SignalKind,
-};
+use model::{EventId, InvalidValue, Signal};
 use ops::live::{self, Listener, Next};
-use serde::Serialize;
-use serde_json::value::{RawValue, to_raw_value};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, Interval, interval_at, timeout};
 use tokio_util::sync::CancellationToken;
-use utoipa::ToSchema;
-use utoipa::openapi::{Array, Ref};
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{Event, EventPage, signal_event};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// Many proxies close a connection on which nothing is sent for 30 or 60 seconds.
@@ -41,40 +35,6 @@ const AUTHENTICATED_FOR: Duration = Duration::from_secs(5);
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![routes!(follow)]
-}
-
-/// Changes that follow each other, in the order in which they were stored.
-#[derive(Serialize, ToSchema)]
-struct EventPage {
-    #[schema(schema_with = list_of_events)]
-    data: Vec<Event>,
-    /// `after` of the next request.
-    next: String,
-    /// If true, changes are missing before `next`: read the lists again, then continue after it.
-    reset: bool,
-}
-
-/// `openapi/events.rs` has its schema.
-#[derive(Serialize)]
-struct Event {
-    id: String,
-    event: &'static str,
-    data: Box<RawValue>,
-}
-
-fn list_of_events() -> Array {
-    Array::new(Ref::from_schema_name("Event"))
-}
-
-/// The chat or message as it is now, or the user who has joined or left a chat.
-#[derive(Serialize)]
-#[serde(untagged)]
-enum EventObject {
-    Chat(Chat),
-    Message(Message),
-    DeletedChat(DeletedChat),
-    DeletedMessage(DeletedMessage),
-    Member(ChatMember),
 }
 
 /// Follow the changes of an application.
@@ -213,71 +173,6 @@ async fn page(
     Ok(wait.add_to(json(StatusCode::OK, &page)))
 }
 
-/// An event as webhooks send it, which is the same as in a page.
-pub fn event_json(event: &live::Event) -> Box<RawValue> {
-    to_raw_value(&Event::from(event)).expect("an event has only strings and JSON")
-}
-
-impl From<&live::Event> for Event {
-    fn from(event: &live::Event) -> Self {
-        Self {
-            id: event.id.to_string(),
-            event: name(event),
-            data: event.object.json(render).to_owned(),
-        }
-    }
-}
-
-fn name(event: &live::Event) -> &'static str {
-    let Some((_, message)) = event.object.object.numbers() else {
-        return match event.kind {
-            ChangeKind::Created | ChangeKind::Edited => "member.joined",
-            ChangeKind::Deleted => "member.left",
-        };
-    };
-    match (message.is_none(), event.kind) {
-        (true, ChangeKind::Created) => "chat.created",
-        (true, ChangeKind::Edited) => "chat.edited",
-        (true, ChangeKind::Deleted) => "chat.deleted",
-        (false, ChangeKind::Created) => "message.created",
-        (false, ChangeKind::Edited) => "message.edited",
-        (false, ChangeKind::Deleted) => "message.deleted",
-    }
-}
-
-fn render(object: &ChangedObject) -> Box<RawValue> {
-    let object = match object.clone() {
-        ChangedObject::Chat(chat) => EventObject::Chat(chat.into()),
-        ChangedObject::Message(message) => EventObject::Message(message.into()),
-        ChangedObject::Member { chat, user } => EventObject::Member(ChatMember {
-            chat_number: chat.get(),
-            user: user.into(),
-        }),
-        ChangedObject::Deleted(DeletedObject {
-            chat,
-            message,
-            uid,
-            rev,
-        }) => {
-            let (id, rev) = (uid.to_string(), rev.get());
-            match message.map(Number::get) {
-                None => EventObject::DeletedChat(DeletedChat {
-                    number: chat.get(),
-                    id,
-                    rev,
-                }),
-                Some(number) => EventObject::DeletedMessage(DeletedMessage {
-                    number,
-                    id,
-                    chat_number: chat.get(),
-                    rev,
-                }),
-            }
-        }
-    };
-    to_raw_value(&object).expect("an object has only strings, numbers and JSON")
-}
-
 // ----------------------------------------------------------------------------------------------- stream
 
 struct EventStream {
@@ -374,31 +269,11 @@ fn block(id: Option<EventId>, name: &str, data: &str) -> String {
 }
 
 fn format_event(event: &live::Event) -> String {
-    block(Some(event.id), name(event), event.object.json(render).get())
+    block(Some(event.id), event.name(), event.data().as_str())
 }
 
 /// Without an id, because a client cannot continue after it.
 fn format_signal(signal: &Signal) -> String {
-    let member = ChatMember {
-        chat_number: signal.chat.get(),
-        user: signal.user.clone().into(),
-    };
-    let (name, data) = match signal.kind {
-        SignalKind::Read { through } => {
-            let read_through = through.get();
-            (
-                "read",
-                to_raw_value(&ReadPosition {
-                    member,
-                    read_through,
-                }),
-            )
-        }
-        SignalKind::Typing => ("typing", to_raw_value(&member)),
-    };
-    block(
-        None,
-        name,
-        data.expect("a signal has only strings and numbers").get(),
-    )
+    let (name, data) = signal_event(signal);
+    block(None, name, data.as_str())
 }

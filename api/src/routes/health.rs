@@ -1,7 +1,6 @@
 //! The routes of the admin port: liveness, readiness and metrics, and nothing else.
 
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::serve::{ServeLimits, serve};
 use crate::trace_context::REQUEST_ID;
 use axum::Router;
@@ -14,6 +13,7 @@ use ports::health::{ComponentHealth, Health, ready};
 use std::fmt::Write;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use wire::ProblemType;
 
 /// Only probes, Prometheus and operators connect to the admin port.
 const MAX_CONNECTIONS: u32 = 64;

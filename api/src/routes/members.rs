@@ -7,8 +7,7 @@ use crate::request::fields::{Field, Fields, RequestBody, whole_number};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
 use crate::request::query::{NoQuery, Query};
-use crate::resources::{Member, UserToken};
-use crate::responses::{self, List, list_response};
+use crate::responses::{self, list_response};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -19,6 +18,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{List, Member, UserToken};
 
 type MemberList = List<Member, String>;
 type TokenBody = ParsedBody<NewToken>;

@@ -2,7 +2,6 @@
 
 use super::search;
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
@@ -11,10 +10,7 @@ use crate::request::idempotency::Idempotency;
 use crate::request::path::{ChatNumber, MessageNumbers};
 use crate::request::prefer::WaitPreference;
 use crate::request::query::{NoQuery, Query};
-use crate::resources::{Message, MessageList, MessageStatus, Status, rfc3339};
-use crate::responses::{
-    Accepted, NotYetStored, deleted, json, not_yet_stored, result_or_accepted, set_next_link,
-};
+use crate::responses::{deleted, json, not_yet_stored, result_or_accepted, set_next_link};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
@@ -26,6 +22,7 @@ use std::sync::Arc;
 use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{Accepted, Message, MessageList, MessageStatus, NotYetStored, ProblemType, Status};
 
 type MessageBody = ParsedBody<NewMessage>;
 type MessageEditBody = ParsedBody<MessageEdit>;
@@ -396,8 +393,8 @@ async fn status(
             ops::Status::Deleted => Status::Deleted,
             ops::Status::Voided => Status::Voided,
         },
-        accepted_at: rfc3339(status.accepted_at),
-        stored_at: rfc3339(status.stored_at),
+        accepted_at: status.accepted_at.map(model::Millis::to_rfc3339),
+        stored_at: status.stored_at.map(model::Millis::to_rfc3339),
         searchable: status.searchable,
         rev: status.rev.get(),
     };

@@ -1,15 +1,13 @@
 //! What users have read, and who is typing.
 
 use crate::error::HttpProblem;
-use crate::problem_type::ProblemType;
 use crate::request::auth::{CallerRequest, ChatRequest, TenantRequest};
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
 use crate::request::query::{NoQuery, Query};
-use crate::resources::MemberChat;
-use crate::responses::{List, list_response};
+use crate::responses::list_response;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -19,6 +17,7 @@ use model::{Number, SignalKind, User, clock};
 use std::sync::Arc;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{List, MemberChat, ProblemType};
 
 type MemberChatList = List<MemberChat>;
 type ReadBody = ParsedBody<ReadPosition>;

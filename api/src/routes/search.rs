@@ -5,7 +5,6 @@ use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::fields::parse_time;
 use crate::request::path::ChatNumber;
 use crate::request::query::Query;
-use crate::resources::Message;
 use crate::responses::{json, set_next_link};
 use crate::state::ApiState;
 use axum::extract::State;
@@ -14,48 +13,17 @@ use http::StatusCode;
 use model::{Author, InvalidValue, Millis, Number};
 use ops::SearchInput;
 use ports::{Position, Sort};
-use serde::Serialize;
 use std::sync::Arc;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{FoundMessage, SearchResult};
 
 /// Paging ends after this many results, and the total is exact up to this number.
 const MAX_DEPTH: u64 = 1_000;
 
 pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
     vec![routes!(search_chat), routes!(search_application)]
-}
-
-#[derive(Serialize, ToSchema)]
-struct SearchResult {
-    /// Whether the query was too long, so that only its beginning was searched for.
-    query_truncated: bool,
-    /// Exact up to 1,000.
-    total: u64,
-    /// Whether there are more results than `total`.
-    total_capped: bool,
-    total_pages: u64,
-    page: u64,
-    per_page: u64,
-    messages: Vec<FoundMessage>,
-    /// `after` of the next page, with `sort=newest`; null on the last page.
-    #[schema(required)]
-    next: Option<String>,
-}
-
-/// A message that matches the query.
-#[derive(Serialize, ToSchema)]
-struct FoundMessage {
-    #[serde(flatten)]
-    message: Message,
-    /// The same as `number`.
-    #[schema(minimum = 1, maximum = 9_007_199_254_740_991_u64)]
-    message_number: u64,
-    /// Null for users: it depends on how often a word occurs in the whole application, also in chats of others.
-    score: Option<f32>,
-    /// An excerpt of the content as HTML, with `<em>` around matches; everything else is escaped.
-    highlight: String,
 }
 
 /// The parameters in the OpenAPI document. Requests are parsed into `SearchInput`.

@@ -7,21 +7,18 @@ use crate::request::fields::{Field, Fields, RequestBody, json_type};
 use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
 use crate::request::path::path_parameter;
 use crate::request::query::NoQuery;
-use crate::resources::rfc3339;
-use crate::responses::{List, json, set_location};
+use crate::responses::{json, set_location};
 use crate::state::ApiState;
 use axum::extract::{RawPathParams, State};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use model::{InvalidValue, WebhookState, WebhookUrl};
-use secrecy::{ExposeSecret, SecretString};
-use serde::Serialize;
+use model::{InvalidValue, WebhookUrl};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use utoipa::ToSchema;
 use utoipa_axum::router::UtoipaMethodRouter;
 use utoipa_axum::routes;
+use wire::{List, Webhook, WebhookWithSecret};
 
 /// The name of the path parameter.
 pub(crate) const WEBHOOK: &str = "webhook_id";
@@ -37,82 +34,6 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
         routes!(rotate_secret),
         routes!(test),
     ]
-}
-
-#[derive(Serialize, ToSchema)]
-struct Webhook {
-    #[schema(format = "uuid")]
-    id: String,
-    url: String,
-    /// False: nothing is sent. A webhook is disabled when its receiver responds with 410, or when all requests of 5 days failed.
-    enabled: bool,
-    /// When the receiver last accepted a request.
-    #[schema(format = DateTime)]
-    last_success_at: Option<String>,
-    /// When the first request after the last success failed; null if the last request was accepted.
-    #[schema(format = DateTime)]
-    failing_since: Option<String>,
-    /// When the request that failed is sent again; null if none failed.
-    #[schema(format = DateTime)]
-    next_attempt_at: Option<String>,
-    /// Why the last request failed.
-    last_error: Option<String>,
-    #[schema(format = DateTime)]
-    created_at: String,
-    #[schema(format = DateTime)]
-    updated_at: String,
-}
-
-impl From<model::Webhook> for Webhook {
-    fn from(webhook: model::Webhook) -> Self {
-        let model::Webhook {
-            id,
-            url,
-            state,
-            created_at,
-            updated_at,
-        } = webhook;
-        let WebhookState {
-            last: _,
-            enabled,
-            test_requested: _,
-            failures: _,
-            failing_since,
-            next_attempt_at,
-            last_success_at,
-            last_error,
-        } = state;
-        let next_attempt_at = Some(next_attempt_at).filter(|_| enabled && failing_since.is_some());
-        Self {
-            id: id.to_string(),
-            url: url.as_str().to_owned(),
-            enabled,
-            last_success_at: rfc3339(last_success_at),
-            failing_since: rfc3339(failing_since),
-            next_attempt_at: rfc3339(next_attempt_at),
-            last_error,
-            created_at: created_at.to_rfc3339(),
-            updated_at: updated_at.to_rfc3339(),
-        }
-    }
-}
-
-/// A webhook and its new secret, which is shown only once.
-#[derive(Serialize, ToSchema)]
-struct WebhookWithSecret {
-    #[serde(flatten)]
-    webhook: Webhook,
-    /// Requests are signed with it, as Standard Webhooks (<https://www.standardwebhooks.com>) prescribes.
-    secret: String,
-}
-
-impl From<(model::Webhook, SecretString)> for WebhookWithSecret {
-    fn from((webhook, secret): (model::Webhook, SecretString)) -> Self {
-        Self {
-            webhook: webhook.into(),
-            secret: secret.expose_secret().to_owned(),
-        }
-    }
 }
 
 struct NewWebhook {

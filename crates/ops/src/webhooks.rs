@@ -6,7 +6,7 @@
 mod schedule;
 mod send;
 
-pub use send::{RenderEvent, Sent, WebhookSender};
+pub use send::{Sent, WebhookSender};
 
 use crate::Ops;
 use model::error::{Error, Result};
@@ -135,12 +135,8 @@ impl Ops {
     }
 
     /// For a worker, which sends with `client`.
-    pub fn webhook_sender(
-        &self,
-        client: Arc<dyn WebhookClient>,
-        render: RenderEvent,
-    ) -> WebhookSender {
+    pub fn webhook_sender(&self, client: Arc<dyn WebhookClient>) -> WebhookSender {
         let (webhooks, log) = (self.ports.webhooks.clone(), self.ports.change_log.clone());
-        WebhookSender::new(webhooks, log, client, render)
+        WebhookSender::new(webhooks, log, client)
     }
 }

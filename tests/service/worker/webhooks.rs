@@ -2,10 +2,9 @@
 
 use crate::worker::system::{Chat, System, eventually};
 use async_trait::async_trait;
-use model::{WebhookUrl, clock};
-use ops::live::{self, Event};
+use model::{EventId, WebhookUrl, clock};
+use ops::live;
 use ports::{WebhookClient, WebhookFailure, WebhookRequest};
-use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 /// Accepts every request after a moment, in which another one must not arrive.
 #[derive(Default)]
 struct Receiver {
-    /// The bodies of the requests that were accepted. Their events are only positions.
+    /// The bodies of the requests that were accepted.
     accepted: Mutex<Vec<Value>>,
     hangs: AtomicBool,
     is_busy: AtomicBool,
@@ -30,7 +29,7 @@ impl Receiver {
         let accepted = self.accepted.lock().unwrap();
         let events = accepted.iter().map(|body| body["data"].as_array().unwrap());
         events
-            .map(|events| events.iter().map(|event| event.as_u64().unwrap()).collect())
+            .map(|events| events.iter().map(position).collect())
             .collect()
     }
 }
@@ -52,8 +51,9 @@ impl WebhookClient for Receiver {
     }
 }
 
-fn position(event: &Event) -> Box<RawValue> {
-    to_raw_value(&event.id.position).unwrap()
+fn position(event: &Value) -> u64 {
+    let id = event["id"].as_str().unwrap();
+    EventId::parse(id).unwrap().position
 }
 
 /// A chat, created at position 1, and then a webhook.
@@ -70,7 +70,7 @@ fn start_worker(
     receiver: &Arc<Receiver>,
     stop: &CancellationToken,
 ) -> JoinHandle<()> {
-    let sender = system.ops().webhook_sender(receiver.clone(), position);
+    let sender = system.ops().webhook_sender(receiver.clone());
     tokio::spawn(worker::send_webhooks(sender, stop.clone()))
 }
 
@@ -157,9 +157,7 @@ async fn a_receiver_whose_next_change_was_removed_from_the_log_gets_a_reset() {
         (&json!("reset"), &json!([]))
     );
     assert!(reset["next"].as_str().unwrap().starts_with("4-"), "{reset}");
-    assert_eq!(
-        (&events["type"], &events["data"]),
-        (&json!("events"), &json!([5]))
-    );
+    assert_eq!(events["type"], "events");
+    assert_eq!(receiver.positions()[1], [5]);
     system.stop().await;
 }

@@ -41,7 +41,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
         consumes_indexing.then(|| tokio::spawn(maintain_index(cluster.clone(), stop.clone())));
     let webhook_task = sends_webhooks.then(|| {
         let client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
-        let sender = Ops::new(cluster.ports.clone()).webhook_sender(client, api::event_json);
+        let sender = Ops::new(cluster.ports.clone()).webhook_sender(client);
         tokio::spawn(worker::send_webhooks(sender, stop.clone()))
     });
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());

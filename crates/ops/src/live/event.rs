@@ -3,9 +3,9 @@
 use model::error::Result;
 use model::{AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number};
 use ports::ChangeLog;
-use serde_json::value::RawValue;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
+use wire::{Json, event_data, event_name};
 
 /// A change that a reader is told about.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub struct Event {
 #[derive(Debug)]
 pub struct EventObject {
     pub object: ChangedObject,
-    json: OnceLock<Box<RawValue>>,
+    json: OnceLock<Json>,
 }
 
 impl Event {
@@ -32,6 +32,17 @@ impl Event {
             }
         };
         Self { id, kind, object }
+    }
+
+    /// Like `message.created`.
+    pub fn name(&self) -> &'static str {
+        event_name(self.kind, &self.object.object)
+    }
+
+    /// The JSON of the object. It is rendered once for all events and readers.
+    pub fn data(&self) -> &Json {
+        let EventObject { object, json } = &*self.object;
+        json.get_or_init(|| event_data(object))
     }
 
     /// About how much memory the event needs, in bytes.
@@ -49,17 +60,22 @@ impl Event {
     }
 }
 
+impl From<&Event> for wire::Event {
+    fn from(event: &Event) -> Self {
+        Self {
+            id: event.id.to_string(),
+            event: event.name().to_owned(),
+            data: event.data().clone(),
+        }
+    }
+}
+
 impl EventObject {
     pub(super) fn new(object: ChangedObject) -> Arc<Self> {
         Arc::new(Self {
             object,
             json: OnceLock::new(),
         })
-    }
-
-    /// The JSON of the object. Only the first call renders it.
-    pub fn json(&self, render: impl FnOnce(&ChangedObject) -> Box<RawValue>) -> &RawValue {
-        self.json.get_or_init(|| render(&self.object))
     }
 }
 

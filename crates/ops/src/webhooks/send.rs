@@ -1,7 +1,7 @@
 //! Sends the next changes to a webhook, signed as in <https://www.standardwebhooks.com>.
 
 use super::schedule::{after_failure, after_success};
-use crate::live::{self, Event, EventPage};
+use crate::live::{self, EventPage};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
@@ -9,22 +9,18 @@ use model::error::Result;
 use model::{Millis, WebhookSecret, WebhookState, clock};
 use ports::retry::retry;
 use ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
-use serde::Serialize;
-use serde_json::value::RawValue;
 use sha2::Sha256;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+use wire::{Event, WebhookPayload, WebhookPayloadKind as Kind};
 
 /// Longer than a request takes. Another worker continues after this time if one was killed.
 const LEASE_MS: i64 = 60_000;
 /// How long a request may still take when the process stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The JSON of an event, as in the API.
-pub type RenderEvent = fn(&Event) -> Box<RawValue>;
 
 /// What a worker needs to send to webhooks.
 #[derive(Clone)]
@@ -32,7 +28,6 @@ pub struct WebhookSender {
     webhooks: Arc<dyn Webhooks>,
     log: Arc<dyn ChangeLog>,
     client: Arc<dyn WebhookClient>,
-    render: RenderEvent,
 }
 
 /// What a request has achieved.
@@ -46,38 +41,16 @@ pub enum Sent {
     Failed,
 }
 
-/// The body of a request.
-#[derive(Serialize)]
-struct Payload {
-    #[serde(rename = "type")]
-    kind: Kind,
-    timestamp: String,
-    data: Vec<Box<RawValue>>,
-    /// The change up to which the receiver then knows everything.
-    next: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum Kind {
-    Events,
-    /// Some events are lost for this receiver.
-    Reset,
-    Test,
-}
-
 impl WebhookSender {
     pub(super) fn new(
         webhooks: Arc<dyn Webhooks>,
         log: Arc<dyn ChangeLog>,
         client: Arc<dyn WebhookClient>,
-        render: RenderEvent,
     ) -> Self {
         Self {
             webhooks,
             log,
             client,
-            render,
         }
     }
 
@@ -175,10 +148,10 @@ impl WebhookSender {
             Kind::Reset => format!("{}_reset_{next}", webhook.id),
             Kind::Test => format!("{}_test_{}", webhook.id, webhook.updated_at.get()),
         };
-        let payload = Payload {
+        let payload = WebhookPayload {
             kind,
             timestamp: now.to_rfc3339(),
-            data: page.events.iter().map(self.render).collect(),
+            data: page.events.iter().map(Event::from).collect(),
             next: next.to_string(),
         };
         let body = serde_json::to_string(&payload).expect("it has only strings and JSON");

@@ -1,0 +1,85 @@
+//! Chats.
+
+use crate::json::Json;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Chat {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub number: u64,
+    #[cfg_attr(feature = "schema", schema(format = "uuid"))]
+    pub id: String,
+    pub name: Option<String>,
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Map<String, Value>>))]
+    pub metadata: Option<Json>,
+    pub messages_count: u64,
+    pub rev: u64,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub created_at: String,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub updated_at: String,
+}
+
+impl From<model::Chat> for Chat {
+    fn from(chat: model::Chat) -> Self {
+        let model::Chat {
+            number,
+            uid,
+            name,
+            metadata,
+            messages_count,
+            rev,
+            created_at,
+            updated_at,
+            field_revs: _,
+        } = chat;
+        Self {
+            number: number.get(),
+            id: uid.to_string(),
+            name: name.map(String::from),
+            metadata: metadata.map(Json::from),
+            messages_count,
+            rev: rev.get(),
+            created_at: created_at.to_rfc3339(),
+            updated_at: updated_at.to_rfc3339(),
+        }
+    }
+}
+
+/// A chat and the token of its application.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct AdminChat {
+    pub application_token: String,
+    #[serde(flatten)]
+    pub chat: Chat,
+}
+
+impl From<(model::Token, model::Chat)> for AdminChat {
+    fn from((token, chat): (model::Token, model::Chat)) -> Self {
+        Self {
+            application_token: token.as_str().to_owned(),
+            chat: chat.into(),
+        }
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DeletedChat {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub number: u64,
+    #[cfg_attr(feature = "schema", schema(format = "uuid"))]
+    pub id: String,
+    pub rev: u64,
+}
+
+/// The request that creates a chat.
+#[derive(Debug, Default, Serialize)]
+pub struct NewChat {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<Json>,
+}

@@ -1,0 +1,88 @@
+//! Events: their names and their data, which are the same in pages, streams and webhooks.
+
+use crate::chat::{Chat, DeletedChat};
+use crate::json::Json;
+use crate::member::{ChatMember, ReadPosition};
+use crate::message::{DeletedMessage, Message};
+use model::{ChangeKind, ChangedObject, DeletedObject, Signal, SignalKind};
+use serde::{Deserialize, Serialize};
+
+/// Changes that follow each other, in the order in which they were stored.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct EventPage {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::events))]
+    pub data: Vec<Event>,
+    /// `after` of the next request.
+    pub next: String,
+    /// If true, changes are missing before `next`: read the lists again, then continue after it.
+    pub reset: bool,
+}
+
+/// A change of a chat, a message or the members of a chat.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Event {
+    pub id: String,
+    /// Like `message.created`.
+    pub event: String,
+    pub data: Json,
+}
+
+pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
+    let Some((_, message)) = object.numbers() else {
+        return match kind {
+            ChangeKind::Created | ChangeKind::Edited => "member.joined",
+            ChangeKind::Deleted => "member.left",
+        };
+    };
+    match (message, kind) {
+        (None, ChangeKind::Created) => "chat.created",
+        (None, ChangeKind::Edited) => "chat.edited",
+        (None, ChangeKind::Deleted) => "chat.deleted",
+        (Some(_), ChangeKind::Created) => "message.created",
+        (Some(_), ChangeKind::Edited) => "message.edited",
+        (Some(_), ChangeKind::Deleted) => "message.deleted",
+    }
+}
+
+/// The chat or message as it is now, or the user who has joined or left a chat.
+pub fn event_data(object: &ChangedObject) -> Json {
+    match object.clone() {
+        ChangedObject::Chat(chat) => Json::of(&Chat::from(chat)),
+        ChangedObject::Message(message) => Json::of(&Message::from(message)),
+        ChangedObject::Member { chat, user } => Json::of(&ChatMember::new(chat, user)),
+        ChangedObject::Deleted(object) => deleted_data(&object),
+    }
+}
+
+/// The name and the data of the event that passes on a signal.
+pub fn signal_event(signal: &Signal) -> (&'static str, Json) {
+    let member = ChatMember::new(signal.chat, signal.user.clone());
+    match signal.kind {
+        SignalKind::Read { through } => {
+            let position = ReadPosition {
+                member,
+                read_through: through.get(),
+            };
+            ("read", Json::of(&position))
+        }
+        SignalKind::Typing => ("typing", Json::of(&member)),
+    }
+}
+
+fn deleted_data(object: &DeletedObject) -> Json {
+    let (chat, id, rev) = (object.chat.get(), object.uid.to_string(), object.rev.get());
+    match object.message {
+        None => Json::of(&DeletedChat {
+            number: chat,
+            id,
+            rev,
+        }),
+        Some(message) => Json::of(&DeletedMessage {
+            number: message.get(),
+            id,
+            chat_number: chat,
+            rev,
+        }),
+    }
+}

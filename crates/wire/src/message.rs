@@ -1,0 +1,187 @@
+//! Messages: as the server shows them, and as a client sends them.
+
+use crate::json::Json;
+use model::Number;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Message {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub number: u64,
+    #[cfg_attr(feature = "schema", schema(format = "uuid"))]
+    pub id: String,
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub chat_number: u64,
+    pub content: String,
+    pub author: Option<String>,
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Map<String, Value>>))]
+    pub metadata: Option<Json>,
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::maybe_number))]
+    pub reply_to: Option<u64>,
+    pub rev: u64,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub created_at: String,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub updated_at: String,
+}
+
+impl From<model::Message> for Message {
+    fn from(message: model::Message) -> Self {
+        let model::Message {
+            number,
+            uid,
+            chat,
+            content,
+            author,
+            metadata,
+            reply_to,
+            rev,
+            created_at,
+            stored_at: _,
+            accepted_at: _,
+            updated_at,
+            field_revs: _,
+        } = message;
+        Self {
+            number: number.get(),
+            id: uid.to_string(),
+            chat_number: chat.get(),
+            content: content.into(),
+            author: author.map(String::from),
+            metadata: metadata.map(Json::from),
+            reply_to: reply_to.map(Number::get),
+            rev: rev.get(),
+            created_at: created_at.to_rfc3339(),
+            updated_at: updated_at.to_rfc3339(),
+        }
+    }
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MessageList {
+    pub data: Vec<Message>,
+    /// `after` (or `before`) of the next page; null on the last page.
+    pub next: Option<u64>,
+    /// The highest number up to which no further messages can appear; at least `after`.
+    #[serde(default)]
+    pub complete_through: u64,
+}
+
+/// A message and the token of its application.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct AdminMessage {
+    pub application_token: String,
+    #[serde(flatten)]
+    pub message: Message,
+}
+
+impl From<(model::Token, model::Message)> for AdminMessage {
+    fn from((token, message): (model::Token, model::Message)) -> Self {
+        Self {
+            application_token: token.as_str().to_owned(),
+            message: message.into(),
+        }
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DeletedMessage {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub number: u64,
+    #[cfg_attr(feature = "schema", schema(format = "uuid"))]
+    pub id: String,
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub chat_number: u64,
+    pub rev: u64,
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MessageStatus {
+    pub status: Status,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub accepted_at: Option<String>,
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub stored_at: Option<String>,
+    /// Whether a search can find this `rev` now.
+    pub searchable: bool,
+    pub rev: u64,
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Status {
+    Processing,
+    Stored,
+    Deleted,
+    Voided,
+}
+
+/// The request that creates a message. An export contains it whole, and an import derives
+/// idempotency keys from its JSON: do not reorder its fields, and leave out those that are absent.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct NewMessage {
+    pub content: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub created_at: Option<String>,
+}
+
+impl NewMessage {
+    /// A message that has nothing but its text.
+    pub fn text(content: impl Into<String>) -> Self {
+        Self {
+            content: content.into(),
+            author: None,
+            metadata: None,
+            reply_to: None,
+            created_at: None,
+        }
+    }
+}
+
+/// The request that creates a copy of the message.
+impl From<Message> for NewMessage {
+    fn from(message: Message) -> Self {
+        // The server assigns the fields that are left out.
+        let Message {
+            number: _,
+            id: _,
+            chat_number: _,
+            content,
+            author,
+            metadata,
+            reply_to,
+            rev: _,
+            created_at,
+            updated_at: _,
+        } = message;
+        Self {
+            content,
+            author,
+            metadata,
+            reply_to,
+            created_at: Some(created_at),
+        }
+    }
+}
+
+/// The fields of a message to change.
+#[derive(Debug, Serialize)]
+pub struct MessageEdit {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content: Option<String>,
+    /// `null` removes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<Json>,
+}
