@@ -1,8 +1,8 @@
 //! Limits how often one client address may send wrong credentials, also without other limits.
 
-use crate::client_address::bucket_address;
 use crate::error::HttpProblem;
 use http::{HeaderMap, header};
+use model::bucket_address;
 use model::clock;
 use model::rates::{Rate, Verdict, take};
 use std::collections::{HashMap, HashSet};

@@ -1,7 +1,7 @@
 //! The address of the client that sent a request, also behind proxies.
 
 use http::{HeaderMap, HeaderName};
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Once;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -45,15 +45,6 @@ fn parse_address(text: &str) -> Option<IpAddr> {
         .parse()
         .ok()
         .or_else(with_port)
-}
-
-/// IPv6 addresses of the same /64 network share a bucket, because one client usually has a whole network of
-/// that size.
-pub(crate) fn bucket_address(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(six) => IpAddr::V6(Ipv6Addr::from_bits(six.to_bits() & !u128::from(u64::MAX))),
-        four => four,
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The HTTP API of ChatSystem on top of `ops`, and the server that accepts its connections.
+//! The HTTP API of ChatSystem on top of `ops`.
 //!
 //! A request passes through `middleware` (context, rate limits, deadline), the extractors in `request`,
 //! a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,
@@ -20,13 +20,10 @@ mod request;
 mod responses;
 mod router;
 mod routes;
-mod serve;
 mod settings;
 mod state;
 mod streams;
 mod trace_context;
 
 pub use router::{document, router};
-pub use routes::health::{admin_router, serve_admin};
-pub use serve::{ServeLimits, serve};
 pub use settings::ApiSettings;

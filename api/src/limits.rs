@@ -5,13 +5,12 @@
 //! who sent it, only after authentication, so that a client cannot use up the limit of another application or user.
 
 use crate::auth_failures::refuse_unless_allowed;
-use crate::client_address::bucket_address;
 use crate::context::{NamedVerdict, RequestContext};
 use crate::error::HttpProblem;
 use crate::state::ApiState;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use model::rates::{Rate, Rates, Verdict};
-use model::{AppId, User, clock};
+use model::{AppId, User, bucket_address, clock};
 use std::fmt::Write;
 use std::net::IpAddr;
 

@@ -8,11 +8,11 @@
 
 use adapters::{ClusterSettings, open_cluster};
 use anyhow::{Context, Result};
-use api::{ApiSettings, ServeLimits};
+use api::ApiSettings;
 use clap::Parser;
 use ops::Ops;
 use process::settings::Api;
-use process::{bind, shutdown};
+use process::{ServeLimits, bind, shutdown};
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -62,14 +62,14 @@ async fn run(settings: &Api) -> Result<()> {
     tracing::info!(api = %api.local_addr()?, admin = %admin.local_addr()?, "listening");
     let stop_admin = CancellationToken::new();
     let health = cluster.health_of_api();
-    let admin_server = tokio::spawn(api::serve_admin(admin, health, stop_admin.clone()));
+    let admin_server = tokio::spawn(process::serve_admin(admin, health, stop_admin.clone()));
     let router = api::router(
         Ops::new(cluster.ports.clone()),
         cluster.limiter.clone(),
         api_settings,
     );
     let limits = ServeLimits::from(&settings.serving);
-    let api_server = tokio::spawn(api::serve(api, router, limits, stop.clone()));
+    let api_server = tokio::spawn(process::serve(api, router, limits, stop.clone()));
 
     stop.cancelled().await;
     let stopped = tokio::time::timeout(STOP_TIMEOUT, async {

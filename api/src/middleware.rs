@@ -9,7 +9,6 @@ use crate::error::HttpProblem;
 use crate::host_and_origin::{refuse_foreign_forms, refuse_foreign_pages};
 use crate::limits::{self, RateLimitKey};
 use crate::paths;
-use crate::serve::Connection;
 use crate::state::ApiState;
 use crate::trace_context::{
     REQUEST_ID, TRACEPARENT, caller_traceparent, new_traceparent, request_id,
@@ -21,6 +20,7 @@ use futures::FutureExt;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use model::{AppId, clock};
+use process::Connection;
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

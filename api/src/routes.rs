@@ -4,7 +4,6 @@ pub(crate) mod administration;
 pub(crate) mod applications;
 pub(crate) mod chats;
 pub(crate) mod events;
-pub(crate) mod health;
 pub(crate) mod members;
 pub(crate) mod messages;
 pub(crate) mod reads;

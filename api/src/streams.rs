@@ -3,8 +3,8 @@
 //! They do not count as requests in progress, nor as connections, but have a limit of their own.
 
 use crate::error::HttpProblem;
-use crate::serve::{Connection, StreamInProgress};
 use model::{AppId, User, clock};
+use process::{Connection, StreamInProgress};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use telemetry::metrics;

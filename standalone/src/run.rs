@@ -9,11 +9,11 @@ use crate::{key_command, keys, lock};
 use adapters::webhook_client::HttpWebhookClient;
 use adapters::{EmbeddedSettings, open_embedded};
 use anyhow::{Context, Result};
-use api::{ApiSettings, ServeLimits};
+use api::ApiSettings;
 use ops::Ops;
 use ports::health::Health;
 use process::settings::{Auth, Standalone};
-use process::{bind, print, shutdown};
+use process::{ServeLimits, bind, print, shutdown};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -68,13 +68,17 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     let stop_admin = CancellationToken::new();
     let health = Health::of_all(&embedded.ports);
     let ops = Ops::new(embedded.ports.clone());
-    let admin_server = tokio::spawn(api::serve_admin(admin_listener, health, stop_admin.clone()));
+    let admin_server = tokio::spawn(process::serve_admin(
+        admin_listener,
+        health,
+        stop_admin.clone(),
+    ));
     let webhook_client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
     let webhook_sender = ops.webhook_sender(webhook_client);
     let webhook_task = tokio::spawn(worker::send_webhooks(webhook_sender, stop.clone()));
     let router = api::router(ops, embedded.limiter.clone(), api_settings);
     let limits = ServeLimits::from(&settings.serving);
-    let api_server = tokio::spawn(api::serve(api_listener, router, limits, stop.clone()));
+    let api_server = tokio::spawn(process::serve(api_listener, router, limits, stop.clone()));
 
     stop.cancelled().await;
     let shutdown = tokio::time::timeout(STOP_TIMEOUT, async {

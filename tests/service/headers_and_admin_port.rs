@@ -243,7 +243,7 @@ async fn call_admin_port(system: &System, method: Method, path: &str) -> (u16, S
         .uri(path)
         .body(Body::empty())
         .unwrap();
-    let response = api::admin_router(ports::health::Health::of_all(&system.embedded.ports))
+    let response = process::admin_router(ports::health::Health::of_all(&system.embedded.ports))
         .oneshot(request)
         .await
         .unwrap();

@@ -1,11 +1,11 @@
-//! Tests of `api::serve`, over real sockets on loopback.
+//! Tests of `process::serve`, over real sockets on loopback.
 
 use crate::system::{System, skip, start_system};
-use api::ServeLimits;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream;
 use http::Request;
+use process::ServeLimits;
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ async fn start_server_with(limits: ServeLimits) -> TestServer {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let stop = CancellationToken::new();
-    let serving = tokio::spawn(api::serve(
+    let serving = tokio::spawn(process::serve(
         listener,
         system.router.clone(),
         limits,

@@ -3,11 +3,11 @@
 use super::auth::TenantRequest;
 use crate::context::RequestContext;
 use crate::error::HttpProblem;
-use crate::serve::Connection;
 use crate::state::ApiState;
 use crate::streams::StreamPermit;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
+use process::Connection;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;

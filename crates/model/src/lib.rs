@@ -29,7 +29,7 @@ pub use ids::{
     TenantId, Token, Uid,
 };
 pub use metadata::Metadata;
-pub use network::{AllowedAddresses, Network};
+pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{
     Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
     Page, Quota, State, Usage, text_bytes,

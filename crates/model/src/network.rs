@@ -143,6 +143,15 @@ fn is_public(address: IpAddr) -> bool {
     }
 }
 
+/// IPv6 addresses of the same /64 network share a bucket, because one client usually has a whole network of
+/// that size.
+pub fn bucket_address(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(six) => IpAddr::V6(Ipv6Addr::from_bits(six.to_bits() & !u128::from(u64::MAX))),
+        four => four,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,19 +1,16 @@
 //! The routes of the admin port: liveness, readiness and metrics, and nothing else.
 
-use crate::error::HttpProblem;
 use crate::serve::{ServeLimits, serve};
-use crate::trace_context::REQUEST_ID;
-use axum::Router;
 use axum::extract::{RawQuery, State};
-use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use http::{HeaderValue, StatusCode, header};
+use axum::{Json, Router};
+use http::{StatusCode, header};
 use ports::health::{ComponentHealth, Health, ready};
 use std::fmt::Write;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use wire::ProblemType;
+use wire::{Problem, ProblemType};
 
 /// Only probes, Prometheus and operators connect to the admin port.
 const MAX_CONNECTIONS: u32 = 64;
@@ -33,9 +30,12 @@ pub fn admin_router(health: Health) -> Router {
         .route("/metrics", get(metrics))
         .fallback(async || {
             let detail = "this port serves only /livez, /readyz and /metrics";
-            HttpProblem::new(ProblemType::NotFound, detail)
+            problem(ProblemType::NotFound, detail)
         })
-        .layer(map_response(as_problem))
+        .method_not_allowed_fallback(async || {
+            let detail = "the Allow header lists the methods of this path";
+            problem(ProblemType::MethodNotAllowed, detail)
+        })
         .with_state(health)
 }
 
@@ -67,47 +67,24 @@ async fn readiness(State(health): State<Health>, RawQuery(query): RawQuery) -> R
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    // `as_problem` replaces error responses that have no content type, so set it here.
-    (
-        status,
-        [(header::CONTENT_TYPE, "text/plain; charset=utf-8")],
-        text,
-    )
-        .into_response()
+    (status, text).into_response()
 }
 
 async fn metrics(State(health): State<Health>) -> Response {
-    // Probing the components updates the metrics of their readiness.
     probe(&health).await;
-    (
-        [(
-            header::CONTENT_TYPE,
-            "text/plain; version=0.0.4; charset=utf-8",
-        )],
-        telemetry::metrics::render(),
-    )
-        .into_response()
+    let content_type = "text/plain; version=0.0.4; charset=utf-8";
+    let headers = [(header::CONTENT_TYPE, content_type)];
+    (headers, telemetry::metrics::render()).into_response()
 }
 
-/// Turns an error response without a body into problem details.
-async fn as_problem(mut response: Response) -> Response {
-    let failed = response.status().is_client_error() || response.status().is_server_error();
-    if !failed || response.headers().contains_key(header::CONTENT_TYPE) {
-        return response;
-    }
-    let request_id = u128::from_be_bytes(model::clock::random_bytes());
-    let request_id = format!("{request_id:032x}");
-    let problem = response.extensions_mut().remove::<HttpProblem>();
-    let problem = problem.unwrap_or_else(|| HttpProblem::from_status(response.status()));
-    let mut problem = problem.render(&request_id);
-    if let Some(allow) = response.headers().get(header::ALLOW) {
-        problem.headers_mut().insert(header::ALLOW, allow.clone());
-    }
-    problem.headers_mut().insert(
-        REQUEST_ID,
-        HeaderValue::from_str(&request_id).expect("digits are ASCII"),
-    );
-    problem
+fn problem(problem_type: ProblemType, detail: &str) -> Response {
+    let request_id = format!("{:032x}", u128::from_be_bytes(model::clock::random_bytes()));
+    let problem = Problem::new(problem_type, detail, &request_id);
+    let headers = [
+        ("content-type", Problem::MEDIA_TYPE),
+        ("x-request-id", &request_id),
+    ];
+    (problem_type.status(), headers, Json(problem)).into_response()
 }
 
 /// Probes all components, and records their readiness as a metric.

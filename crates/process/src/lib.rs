@@ -1,12 +1,17 @@
-//! What the server programs share: settings, logging, signals, and how they start and exit.
+//! What the server programs share: settings, logging, signals, the HTTP server, the admin port,
+//! and how they start and exit.
 
+mod admin;
 mod command_line;
 pub mod logging;
 mod run;
+mod serve;
 pub mod settings;
 pub mod shutdown;
 
+pub use admin::{admin_router, serve_admin};
 pub use command_line::is_known;
 pub use run::{
     bind, block_on, block_on_one_thread, print, run, start_logging, start_traces, warn_of_plaintext,
 };
+pub use serve::{BODY_TIMEOUT, Connection, ServeLimits, StreamInProgress, serve};

@@ -6,10 +6,11 @@
 mod connection;
 mod unread_body;
 
-use crate::client_address::bucket_address;
+use crate::settings::Serving;
 use axum::Router;
 use connection::Streaming;
-pub(crate) use connection::{Connection, StreamInProgress};
+pub use connection::{Connection, StreamInProgress};
+use model::bucket_address;
 use std::collections::HashMap;
 use std::io::Result;
 use std::net::IpAddr;
@@ -20,7 +21,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, Id, JoinSet, yield_now};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
-pub(crate) use unread_body::BODY_TIMEOUT;
+pub use unread_body::BODY_TIMEOUT;
 
 /// Longer than any common proxy keeps its connections: nginx and AWS 60 seconds, Google 600
 /// (<https://cloud.google.com/load-balancing/docs/https#timeouts_and_retries>). If the server closed first, a request
@@ -66,9 +67,9 @@ impl ServeLimits {
     }
 }
 
-impl From<&process::settings::Serving> for ServeLimits {
+impl From<&Serving> for ServeLimits {
     /// All connections may be those of one trusted proxy.
-    fn from(settings: &process::settings::Serving) -> Self {
+    fn from(settings: &Serving) -> Self {
         let mut limits = Self::connections(settings.max_connections);
         if settings.trusted_proxies > 0 {
             limits.max_per_address = settings.max_connections;

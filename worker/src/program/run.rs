@@ -36,7 +36,11 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     let consumes_indexing = role.queues().contains(&Queue::Indexing);
     let stop_admin = CancellationToken::new();
     let health = cluster.health_of_worker(consumes_indexing);
-    let admin_server = tokio::spawn(api::serve_admin(admin_listener, health, stop_admin.clone()));
+    let admin_server = tokio::spawn(process::serve_admin(
+        admin_listener,
+        health,
+        stop_admin.clone(),
+    ));
     let index_task =
         consumes_indexing.then(|| tokio::spawn(maintain_index(cluster.clone(), stop.clone())));
     let webhook_task = sends_webhooks.then(|| {

@@ -27,13 +27,13 @@ const MAX_HEADER_BYTES: u32 = 64 * 1024;
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Each request has its connection among its extensions.
-pub(crate) struct Connection {
+pub struct Connection {
     /// The address of the client's end.
-    pub(crate) peer: IpAddr,
+    pub peer: IpAddr,
     /// Once this is cancelled, the connection ends as soon as its requests have their responses.
     pub(super) close: CancellationToken,
     /// Once this is cancelled, every HTTP/1.1 response says `Connection: close`.
-    pub(crate) shutdown: CancellationToken,
+    pub shutdown: CancellationToken,
     streaming: Arc<Streaming>,
     state: Mutex<State>,
 }
@@ -126,7 +126,7 @@ impl Connection {
 
     /// Until the returned value is dropped, the connection does not count as idle, nor towards the limits of connections:
     /// streams have a limit of their own.
-    pub(crate) fn begin_stream(self: &Arc<Self>) -> StreamInProgress {
+    pub fn begin_stream(self: &Arc<Self>) -> StreamInProgress {
         let mut state = self.state();
         state.streams += 1;
         if state.streams == 1 {
@@ -192,7 +192,7 @@ impl Drop for RequestInProgress {
 }
 
 /// Counts a stream until it is dropped.
-pub(crate) struct StreamInProgress(Arc<Connection>);
+pub struct StreamInProgress(Arc<Connection>);
 
 impl Drop for StreamInProgress {
     fn drop(&mut self) {
