@@ -3,9 +3,9 @@
 //! Values are parsed here as far as that is possible without a server. Limits of texts are checked only by
 //! the server, so that they are defined in one place.
 
-use crate::wire::Json;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::PathBuf;
+use wire::Json;
 
 const EXAMPLES: &str = "\
 Examples:

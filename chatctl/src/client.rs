@@ -8,13 +8,13 @@ mod calls;
 mod retry;
 
 use crate::error::{Error, Refusal, Result};
-use crate::wire::{Json, ProblemDetails};
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue, RETRY_AFTER};
 use reqwest::{Method, StatusCode, Url, redirect};
 use retry::{Retries, RetryReason};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use wire::{Json, Problem, ProblemType};
 
 pub(crate) use calls::{ApplicationClient, MaybeStored};
 
@@ -152,7 +152,7 @@ impl Client {
     }
 
     fn error_from_response(&self, status: StatusCode, body: &[u8]) -> Error {
-        match serde_json::from_slice::<ProblemDetails>(body) {
+        match serde_json::from_slice::<Problem>(body) {
             Ok(problem) => Error::Refused(Refusal(Box::new(problem))),
             Err(_) => self.unexpected_response(format!("status {status}")),
         }
@@ -185,7 +185,9 @@ fn retry_reason(status: StatusCode, error: &Error) -> Option<RetryReason> {
     match (status.as_u16(), error) {
         (429, _) => Some(RetryReason::RateLimited),
         (408 | 502..=504, _) => Some(RetryReason::Busy),
-        (409, Error::Refused(refusal)) if refusal.is("in-flight") => Some(RetryReason::Busy),
+        (409, Error::Refused(refusal)) if refusal.is(ProblemType::InFlight) => {
+            Some(RetryReason::Busy)
+        }
         _ => None,
     }
 }

@@ -1,7 +1,8 @@
 //! The errors of `chatctl`, with one variant for each case that has its own message or exit code.
 
-use crate::wire::ProblemDetails;
+use serde_json::{Value, json};
 use std::{fmt, io};
+use wire::{Problem, ProblemType};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -60,11 +61,11 @@ impl Error {
 /// Problem details from the server. They are displayed as sentences: what is wrong, in which field, and how
 /// to fix it.
 #[derive(Debug)]
-pub(crate) struct Refusal(pub(crate) Box<ProblemDetails>);
+pub(crate) struct Refusal(pub(crate) Box<Problem>);
 
 impl Refusal {
-    pub(crate) fn is(&self, kind: &str) -> bool {
-        self.0.kind.rsplit(':').next() == Some(kind)
+    pub(crate) fn is(&self, problem_type: ProblemType) -> bool {
+        self.0.is(problem_type)
     }
 
     /// Whether `field` is the only invalid field.
@@ -77,26 +78,42 @@ impl Refusal {
     /// cause is the server, the connection, the credentials, a rate limit or the quota.
     pub(crate) fn is_caused_by_content(&self) -> bool {
         let other_causes = [
-            "unauthenticated",
-            "forbidden",
-            "quota-exceeded",
-            "rate-limited",
-            "in-flight",
-            "body-timeout",
+            ProblemType::Unauthenticated,
+            ProblemType::Forbidden,
+            ProblemType::QuotaExceeded,
+            ProblemType::RateLimited,
+            ProblemType::InFlight,
+            ProblemType::BodyTimeout,
         ];
-        self.0.status < 500 && !other_causes.iter().any(|kind| self.is(kind))
+        self.0.status < 500 && !other_causes.iter().any(|&cause| self.is(cause))
+    }
+
+    /// What `--json` prints.
+    pub(crate) fn to_json(&self) -> Value {
+        let problem = &self.0;
+        let mut json = json!({
+            "type": problem.r#type,
+            "title": problem.title,
+            "status": problem.status,
+            "detail": problem.detail,
+            "instance": problem.instance,
+        });
+        if !problem.errors.is_empty() {
+            json["errors"] = json!(problem.errors);
+        }
+        json
     }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ProblemDetails {
+        let Problem {
             title,
             status,
             detail,
             instance,
             errors,
-            kind: _,
+            ..
         } = self.0.as_ref();
         if errors.is_empty() {
             write!(f, "{}", detail.as_deref().unwrap_or(title))?;
@@ -109,7 +126,7 @@ impl fmt::Display for Refusal {
                 error.field, error.problem, error.fix
             )?;
         }
-        if self.is("unauthenticated") || self.is("forbidden") {
+        if self.is(ProblemType::Unauthenticated) || self.is(ProblemType::Forbidden) {
             write!(
                 f,
                 " (pass the application's key or the admin key with --key-file or CHATCTL_KEY)"

@@ -10,7 +10,6 @@ mod error;
 mod import;
 mod output;
 mod render;
-mod wire;
 
 use args::{AppCommand, Arguments, ChatCommand, Command, Settings, TokenArguments};
 use clap::Parser;
@@ -19,7 +18,7 @@ use error::{Error, Result};
 use output::Output;
 use std::process::ExitCode;
 use std::time::Duration;
-use wire::{NewKey, NewToken, Quota};
+use wire::{Access, NewKey, NewUserToken, Quota};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -57,7 +56,7 @@ async fn run(Arguments { settings, command }: Arguments) -> Result<()> {
         }
         Command::Member(command) => commands::member::run(&application, &output, command).await,
         Command::Token(TokenArguments { user, expires_in }) => {
-            let new = NewToken { user, expires_in };
+            let new = NewUserToken { user, expires_in };
             commands::member::token(&application, &output, &new).await
         }
         Command::Send(arguments) => commands::message::send(&application, &output, arguments).await,
@@ -113,7 +112,11 @@ async fn run_app_command(
             expires_at,
         } => {
             let new = NewKey {
-                access: if read_only { "read" } else { "write" },
+                access: if read_only {
+                    Access::Read
+                } else {
+                    Access::Write
+                },
                 expires_at,
             };
             app::rotate_key(&selected()?, output, &new).await

@@ -86,10 +86,7 @@ impl Output {
 pub(crate) fn print_error(error: &Error, json: bool) {
     match error {
         Error::AlreadyPrinted | Error::OutputClosed => {}
-        Error::Refused(refusal) if json => {
-            let text = serde_json::to_string(&refusal.0).expect("the value has a JSON form");
-            eprintln!("{text}");
-        }
+        Error::Refused(refusal) if json => eprintln!("{}", refusal.to_json()),
         _ if json => eprintln!("{}", serde_json::json!({ "detail": error.to_string() })),
         _ => eprintln!("chatctl: {}", escape(&error.to_string())),
     }

@@ -1,7 +1,8 @@
 //! Renders values as text for people. Pure.
 
-use crate::wire::{Application, Chat, Event, EventSubject, FoundMessage, Json, Key, Message};
+use serde::Deserialize;
 use std::fmt::Write;
+use wire::{Application, Chat, Event, FoundMessage, Json, Key, Message};
 
 /// Colours text, or leaves it as it is if colours are off.
 #[derive(Clone, Copy, Debug)]
@@ -71,13 +72,12 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         used,
         created_at,
         updated_at: _,
-        api_key,
     } = application;
     let limit = |limit: Option<u64>| {
         let limit = limit.map(|limit| format!(" of at most {limit}"));
         limit.unwrap_or_default()
     };
-    let mut text = format!(
+    format!(
         "token    {}\nname     {}\nchats    {chats_count}\nmessages {}{}\nbytes    {}{}\ncreated  {}",
         painter.bold(&escape_line(token)),
         escape_line(name),
@@ -86,13 +86,12 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         used.bytes,
         limit(quota.bytes),
         short_time(created_at)
-    );
-    if let Some(key) = api_key {
-        let key = painter.bold(&escape_line(key));
-        write!(text, "\nkey      {key}  (shown only this once)")
-            .expect("writing to a String cannot fail");
-    }
-    text
+    )
+}
+
+pub(crate) fn new_key(painter: &Painter, key: &str) -> String {
+    let key = painter.bold(&escape_line(key));
+    format!("key      {key}  (shown only this once)")
 }
 
 pub(crate) fn application_line(painter: &Painter, application: &Application) -> String {
@@ -132,7 +131,7 @@ pub(crate) fn key_line(painter: &Painter, key: &Key) -> String {
     format!(
         "{}  {}  {state}  {remarks}",
         painter.bold(&escape_line(id)),
-        escape_line(access)
+        escape_line(access.as_str())
     )
 }
 
@@ -178,7 +177,7 @@ pub(crate) fn message(painter: &Painter, message: &Message) -> String {
 
 pub(crate) fn found_message(painter: &Painter, found: &FoundMessage) -> String {
     let mut text = heading(painter, &found.message, Some(found.message.chat_number));
-    let excerpt: String = spans(&found.hit.highlight)
+    let excerpt: String = spans(&found.highlight)
         .into_iter()
         .map(|span| {
             let piece = escape(&span.text);
@@ -191,6 +190,18 @@ pub(crate) fn found_message(painter: &Painter, found: &FoundMessage) -> String {
         .collect();
     push_indented(&mut text, &excerpt);
     text
+}
+
+/// What the data of an event of any kind is about.
+#[derive(Default, Deserialize)]
+pub(crate) struct EventSubject {
+    /// `None` if it is a member.
+    pub(crate) number: Option<u64>,
+    /// `None` if it is a chat.
+    pub(crate) chat_number: Option<u64>,
+    /// Only of a chat.
+    name: Option<String>,
+    user: Option<String>,
 }
 
 pub(crate) fn event(painter: &Painter, event: &Event) -> String {
@@ -328,22 +339,23 @@ fn unescape(html: &str) -> String {
 mod tests {
     use super::*;
 
-    use crate::wire::Hit;
-
     const PLAIN: Painter = Painter { color: false };
 
     fn hello(content: &str) -> Message {
+        let json = r#"{"number":12,"id":"u","chat_number":3,"content":"","author":"Ada\u001b[31m",
+            "reply_to":11,"rev":0,"created_at":"2026-01-02T03:04:05.678Z","updated_at":""}"#;
         Message {
-            number: 12,
-            id: "u".into(),
-            chat_number: 3,
             content: content.into(),
-            author: Some("Ada\u{1b}[31m".into()),
-            metadata: None,
-            reply_to: Some(11),
-            rev: 0,
-            created_at: "2026-01-02T03:04:05.678Z".into(),
-            updated_at: "2026-01-02T03:04:05.678Z".into(),
+            ..serde_json::from_str(json).unwrap()
+        }
+    }
+
+    fn found(highlight: &str) -> FoundMessage {
+        FoundMessage {
+            message: hello(""),
+            message_number: 12,
+            score: Some(1.0),
+            highlight: highlight.into(),
         }
     }
 
@@ -393,14 +405,7 @@ mod tests {
 
     #[test]
     fn a_highlight_is_coloured_and_its_entities_are_decoded() {
-        let hit = FoundMessage {
-            message: hello(""),
-            hit: Hit {
-                message_number: 12,
-                score: Some(1.0),
-                highlight: "a &lt;b&gt; <em>R&amp;D</em> &amp;lt; &copy <em>x".into(),
-            },
-        };
+        let hit = found("a &lt;b&gt; <em>R&amp;D</em> &amp;lt; &copy <em>x");
         let color = found_message(&Painter { color: true }, &hit);
         assert!(
             color.ends_with("a <b> \x1b[1;33mR&D\x1b[0m &lt; &copy \x1b[1;33mx\x1b[0m"),
@@ -413,14 +418,7 @@ mod tests {
 
     #[test]
     fn an_escape_sequence_in_a_highlight_is_escaped() {
-        let hit = FoundMessage {
-            message: hello(""),
-            hit: Hit {
-                message_number: 12,
-                score: Some(1.0),
-                highlight: "<em>\u{1b}[2J</em>".into(),
-            },
-        };
+        let hit = found("<em>\u{1b}[2J</em>");
         assert!(found_message(&PLAIN, &hit).ends_with("*\\u{1b}[2J*"));
     }
 }

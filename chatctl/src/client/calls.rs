@@ -2,15 +2,16 @@
 
 use super::{Client, Request, Response};
 use crate::error::Result;
-use crate::wire::{
-    Accepted, Application, Applications, Chat, Chats, Events, Json, Keys, Members, Message,
-    MessageChange, Messages, NewChat, NewKey, NewMessage, NewToken, Quota, SearchPage, UserToken,
-};
 use reqwest::{Method, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::time::Duration;
+use wire::{
+    Accepted, Application, ApplicationList, ApplicationWithKey, Chat, EventPage, Json, Key, List,
+    Member, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage, NewUserToken, Quota,
+    SearchResult, UserToken,
+};
 
 /// One application on one server.
 pub(crate) struct ApplicationClient<'a> {
@@ -37,12 +38,12 @@ impl Client {
         &self,
         name: &str,
         key: &str,
-    ) -> Result<Response<Application>> {
+    ) -> Result<Response<ApplicationWithKey>> {
         let request = create(path(["applications"]), &json!({ "name": name }), key);
         Ok(self.send(&request).await?.1)
     }
 
-    pub(crate) async fn applications(&self, page: u64, per_page: u64) -> Result<Applications> {
+    pub(crate) async fn applications(&self, page: u64, per_page: u64) -> Result<ApplicationList> {
         let query = vec![
             ("page", page.to_string()),
             ("per_page", per_page.to_string()),
@@ -117,13 +118,13 @@ impl ApplicationClient<'_> {
             .await
     }
 
-    pub(crate) async fn rotate_key(&self, new: &NewKey) -> Result<Application> {
+    pub(crate) async fn rotate_key(&self, new: &NewKey) -> Result<ApplicationWithKey> {
         self.client
             .change(Method::POST, self.path(&["keys"]), Some(Json::of(new)))
             .await
     }
 
-    pub(crate) async fn keys(&self) -> Result<Keys> {
+    pub(crate) async fn keys(&self) -> Result<List<Key>> {
         self.client.get(self.path(&["keys"]), vec![]).await
     }
 
@@ -142,7 +143,7 @@ impl ApplicationClient<'_> {
     }
 
     /// Ascending by number, starting after `after`.
-    pub(crate) async fn chats(&self, after: u64, limit: u64) -> Result<Chats> {
+    pub(crate) async fn chats(&self, after: u64, limit: u64) -> Result<List<Chat>> {
         let query = vec![("after", after.to_string()), ("limit", limit.to_string())];
         self.client.get(self.path(&["chats"]), query).await
     }
@@ -157,7 +158,7 @@ impl ApplicationClient<'_> {
             .await
     }
 
-    pub(crate) async fn issue_token(&self, new: &NewToken) -> Result<UserToken> {
+    pub(crate) async fn issue_token(&self, new: &NewUserToken) -> Result<UserToken> {
         self.client
             .change(Method::POST, self.path(&["tokens"]), Some(Json::of(new)))
             .await
@@ -174,7 +175,11 @@ impl ApplicationClient<'_> {
     }
 
     /// A page of the members whose names come after `after`.
-    pub(crate) async fn members(&self, chat: u64, after: Option<String>) -> Result<Members> {
+    pub(crate) async fn members(
+        &self,
+        chat: u64,
+        after: Option<String>,
+    ) -> Result<List<Member, String>> {
         let query = after.map(|name| ("after", name)).into_iter().collect();
         let path = self.chat_path(chat, &["members"]);
         self.client.get(path, query).await
@@ -194,7 +199,7 @@ impl ApplicationClient<'_> {
     }
 
     /// Ascending by number, starting after `after`.
-    pub(crate) async fn messages(&self, chat: u64, after: u64, limit: u64) -> Result<Messages> {
+    pub(crate) async fn messages(&self, chat: u64, after: u64, limit: u64) -> Result<MessageList> {
         let query = vec![("after", after.to_string()), ("limit", limit.to_string())];
         self.client
             .get(self.chat_path(chat, &["messages"]), query)
@@ -207,7 +212,7 @@ impl ApplicationClient<'_> {
         chat: u64,
         before: u64,
         limit: u64,
-    ) -> Result<Messages> {
+    ) -> Result<MessageList> {
         let query = vec![("before", before.to_string()), ("limit", limit.to_string())];
         self.client
             .get(self.chat_path(chat, &["messages"]), query)
@@ -224,7 +229,7 @@ impl ApplicationClient<'_> {
         &self,
         chat: u64,
         number: u64,
-        change: &MessageChange,
+        change: &MessageEdit,
         key: &str,
     ) -> Result<Accepted> {
         let mut request = create(self.message_path(chat, number), change, key);
@@ -242,7 +247,7 @@ impl ApplicationClient<'_> {
         &self,
         chat: Option<u64>,
         query: Vec<(&'static str, String)>,
-    ) -> Result<SearchPage> {
+    ) -> Result<SearchResult> {
         let path = match chat {
             Some(chat) => self.chat_path(chat, &["messages", "search"]),
             None => self.path(&["messages", "search"]),
@@ -251,7 +256,7 @@ impl ApplicationClient<'_> {
     }
 
     /// The changes after an event. If there is none, the server waits for one. Without `after`: only the position.
-    pub(crate) async fn events(&self, after: Option<String>) -> Result<Events> {
+    pub(crate) async fn events(&self, after: Option<String>) -> Result<EventPage> {
         let request = Request {
             path: self.path(&["events"]),
             query: after.map(|id| ("after", id)).into_iter().collect(),

@@ -5,15 +5,15 @@ use crate::client::{ApplicationClient, Client};
 use crate::error::Result;
 use crate::output::Output;
 use crate::render;
-use crate::wire::{NewKey, Quota};
 use serde_json::json;
+use wire::{ApplicationWithKey, NewKey, Quota};
 
 pub(crate) async fn create(client: &Client, output: &Output, name: &str) -> Result<()> {
     let created = client
         .create_application(name, &random_idempotency_key())
         .await?
         .body;
-    output.print(&created, |painter| render::application(painter, &created))?;
+    print_with_key(output, &created)?;
     if created.api_key.is_none() {
         output.print_note(
             "The application was created, but the response with its key was lost: \
@@ -72,7 +72,7 @@ pub(crate) async fn rotate_key(
     new: &NewKey,
 ) -> Result<()> {
     let rotated = application.rotate_key(new).await?;
-    output.print(&rotated, |painter| render::application(painter, &rotated))?;
+    print_with_key(output, &rotated)?;
     output.print_note(
         "The older keys remain valid: `chatctl app keys` lists them, `chatctl app revoke-key ID` revokes one.",
     );
@@ -92,4 +92,16 @@ pub(crate) async fn revoke_key(
     output.print(&json!({ "id": id, "status": "revoked" }), |_| {
         format!("key {id} revoked; it is refused from now on")
     })
+}
+
+/// Leaves out the key if the response is a repeated one, which has none.
+fn print_with_key(output: &Output, response: &ApplicationWithKey) -> Result<()> {
+    let application = &response.application;
+    let text = |painter: &_| render::application(painter, application);
+    match &response.api_key {
+        Some(key) => output.print(response, |painter| {
+            format!("{}\n{}", text(painter), render::new_key(painter, key))
+        }),
+        None => output.print(application, text),
+    }
 }

@@ -6,8 +6,8 @@ use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::Result;
 use crate::output::Output;
 use crate::render;
-use crate::wire::{Json, NewChat};
 use serde_json::json;
+use wire::{Json, NewChat};
 
 pub(crate) async fn create(
     application: &ApplicationClient<'_>,

@@ -9,7 +9,6 @@ use super::tail::complete_through;
 use crate::args::ExportArguments;
 use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::{Error, Result};
-use crate::wire::{Chat, Json, Message};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use std::fs::{self, File};
@@ -17,6 +16,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use wire::{Chat, Json, Message, NewMessage, ProblemType};
 
 const PAGE: u64 = 200;
 
@@ -83,7 +83,7 @@ fn progress_bar(hidden: bool) -> ProgressBar {
 struct Line<'a> {
     chat: ChatOfLine<'a>,
     #[serde(flatten)]
-    message: Option<MessageOfLine<'a>>,
+    message: Option<MessageOfLine>,
 }
 
 #[derive(Serialize)]
@@ -96,55 +96,39 @@ struct ChatOfLine<'a> {
 }
 
 #[derive(Serialize)]
-struct MessageOfLine<'a> {
+struct MessageOfLine {
     number: u64,
+    /// Taken out of `new`, because a line shows it before the text.
     #[serde(skip_serializing_if = "Option::is_none")]
-    author: Option<&'a str>,
-    content: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    metadata: Option<&'a Json>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reply_to: Option<u64>,
-    created_at: &'a str,
+    author: Option<String>,
+    #[serde(flatten)]
+    new: NewMessage,
 }
 
 impl<'a> Line<'a> {
     fn without_message(chat: &'a Chat) -> Self {
-        let metadata = chat.metadata.as_ref();
         Self {
             chat: ChatOfLine {
                 number: chat.number,
                 name: chat.name.as_deref(),
-                metadata,
+                metadata: chat.metadata.as_ref(),
             },
             message: None,
         }
     }
 
-    fn with_message(chat: &'a Chat, message: &'a Message) -> Self {
-        // The id, `rev` and `updated_at` are left out, because only this server gives them a meaning.
-        let Message {
-            number,
-            author,
-            content,
-            metadata,
-            reply_to,
-            created_at,
-            ..
-        } = message;
+    fn with_message(chat: &'a Chat, message: Message) -> Self {
+        let number = message.number;
+        let mut new = NewMessage::from(message);
         Self {
             chat: ChatOfLine {
-                number: chat.number,
-                name: chat.name.as_deref(),
                 metadata: None,
+                ..Self::without_message(chat).chat
             },
             message: Some(MessageOfLine {
-                number: *number,
-                author: author.as_deref(),
-                content,
-                metadata: metadata.as_ref(),
-                reply_to: *reply_to,
-                created_at,
+                number,
+                author: new.author.take(),
+                new,
             }),
         }
     }
@@ -166,7 +150,7 @@ impl Export<'_> {
             for chat in &page.data {
                 match self.export_chat(chat).await {
                     Err(Error::Refused(refusal))
-                        if refusal.is("gone") || refusal.is("not-found") =>
+                        if refusal.is(ProblemType::Gone) || refusal.is(ProblemType::NotFound) =>
                     {
                         self.bar.suspend(|| {
                             eprintln!("chat {} was deleted during the export", chat.number)
@@ -202,9 +186,11 @@ impl Export<'_> {
         loop {
             let page = self.application.messages(chat.number, after, PAGE).await?;
             let complete_through = complete_through(&page, after);
+            let last = page.data.last();
+            let all_written = last.is_none_or(|message| message.number <= complete_through);
             for message in page
                 .data
-                .iter()
+                .into_iter()
                 .take_while(|message| message.number <= complete_through)
             {
                 self.write(&Line::with_message(chat, message))?;
@@ -214,10 +200,6 @@ impl Export<'_> {
             self.bar
                 .set_message(format!("{} messages, chat {}", self.messages, chat.number));
             self.bar.tick();
-            let all_written = page
-                .data
-                .last()
-                .is_none_or(|message| message.number <= complete_through);
             if all_written && page.next.is_none() {
                 break;
             }
@@ -260,6 +242,7 @@ mod tests {
     use super::*;
     use crate::import::line::{ChatId, parse};
     use proptest::prelude::*;
+    use std::collections::BTreeMap;
 
     fn chat() -> Chat {
         let json = r#"{"number":3,"id":"u","name":"billing","metadata":{"a":1},"messages_count":1,"rev":0,
@@ -267,18 +250,20 @@ mod tests {
         serde_json::from_str(json).unwrap()
     }
 
+    fn message() -> Message {
+        let json = r#"{"number":12,"id":"u","chat_number":3,"content":"a\nb\u0001","author":"Ada",
+            "metadata":{"z":1,"a":2},"reply_to":11,"rev":5,"created_at":"2026-01-02T03:04:05.678Z",
+            "updated_at":"2026-01-02T03:04:06.000Z"}"#;
+        serde_json::from_str(json).unwrap()
+    }
+
     #[test]
     fn import_reads_what_export_writes() {
         let chat = chat();
-        let message: Message = serde_json::from_str(
-            r#"{"number":12,"id":"u","chat_number":3,"content":"a\nb\u0001","author":null,"metadata":{"z":1,"a":2},
-                "reply_to":11,"rev":5,"created_at":"2026-01-02T03:04:05.678Z","updated_at":"2026-01-02T03:04:06.000Z"}"#,
-        )
-        .unwrap();
-        let text = serde_json::to_string(&Line::with_message(&chat, &message)).unwrap();
+        let text = serde_json::to_string(&Line::with_message(&chat, message())).unwrap();
         assert_eq!(
             text,
-            r#"{"chat":{"number":3,"name":"billing"},"number":12,"content":"a\nb\u0001","metadata":{"z":1,"a":2},"reply_to":11,"created_at":"2026-01-02T03:04:05.678Z"}"#
+            r#"{"chat":{"number":3,"name":"billing"},"number":12,"author":"Ada","content":"a\nb\u0001","metadata":{"z":1,"a":2},"reply_to":11,"created_at":"2026-01-02T03:04:05.678Z"}"#
         );
         let line = parse(text.as_bytes()).unwrap();
         assert_eq!(line.chat.id, ChatId::Number(3));
@@ -299,24 +284,11 @@ mod tests {
             value: String,
             reply_to in proptest::option::of(1_u64..1 << 53),
         ) {
-            let message = Message {
-                number: 1,
-                id: String::new(),
-                chat_number: 3,
-                content,
-                author,
-                metadata: Some(Json::of(&std::collections::BTreeMap::from([(key, value)]))),
-                reply_to,
-                rev: 0,
-                created_at: "2026-01-02T03:04:05.678Z".into(),
-                updated_at: String::new(),
-            };
-            let text = serde_json::to_vec(&Line::with_message(&chat(), &message)).unwrap();
-            let new = parse(&text).unwrap().message.unwrap().new;
-            prop_assert_eq!(new.content, message.content);
-            prop_assert_eq!(new.author, message.author);
-            prop_assert_eq!(new.metadata, message.metadata);
-            prop_assert_eq!(new.reply_to, message.reply_to);
+            let metadata = Some(Json::of(&BTreeMap::from([(key, value)])));
+            let message = Message { content, author, metadata, reply_to, ..message() };
+            let text = serde_json::to_vec(&Line::with_message(&chat(), message.clone())).unwrap();
+            let imported = parse(&text).unwrap().message.unwrap().new;
+            prop_assert_eq!(imported, NewMessage::from(message));
         }
     }
 }

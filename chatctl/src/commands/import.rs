@@ -13,12 +13,12 @@ use crate::import::report::Report;
 use crate::import::scheduler::{OutgoingMessage, QueueId, Scheduler, Step};
 use crate::import::write::{WrittenMessage, write_message};
 use crate::output::{Output, print_error};
-use crate::wire::Accepted;
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::FuturesUnordered;
 use std::io;
 use tokio::sync::mpsc;
+use wire::Accepted;
 
 pub(crate) async fn import(
     application: &ApplicationClient<'_>,

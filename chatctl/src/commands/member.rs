@@ -4,13 +4,13 @@ use crate::args::MemberCommand;
 use crate::client::ApplicationClient;
 use crate::error::Result;
 use crate::output::Output;
-use crate::wire::NewToken;
 use serde_json::json;
+use wire::NewUserToken;
 
 pub(crate) async fn token(
     application: &ApplicationClient<'_>,
     output: &Output,
-    new: &NewToken,
+    new: &NewUserToken,
 ) -> Result<()> {
     let issued = application.issue_token(new).await?;
     output.print(&issued, |_| issued.token.clone())

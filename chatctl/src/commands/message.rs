@@ -6,9 +6,9 @@ use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::{Error, Result};
 use crate::output::Output;
 use crate::render;
-use crate::wire::{MessageChange, NewMessage};
 use serde_json::json;
 use std::io::{self, Read};
+use wire::{MessageEdit, NewMessage};
 
 pub(crate) async fn send(
     application: &ApplicationClient<'_>,
@@ -100,7 +100,7 @@ pub(crate) async fn edit(
         metadata,
     } = arguments;
     let content = content.map(text_or_stdin).transpose()?;
-    let change = MessageChange { content, metadata };
+    let change = MessageEdit { content, metadata };
     let accepted = application
         .edit_message(chat.number, number, &change, &random_idempotency_key())
         .await?;

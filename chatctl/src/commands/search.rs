@@ -5,7 +5,7 @@ use crate::client::ApplicationClient;
 use crate::error::Result;
 use crate::output::Output;
 use crate::render;
-use crate::wire::SearchPage;
+use wire::SearchResult;
 
 pub(crate) async fn search(
     application: &ApplicationClient<'_>,
@@ -54,8 +54,8 @@ pub(crate) async fn search(
     Ok(())
 }
 
-fn summary(results: &SearchPage) -> String {
-    let SearchPage {
+fn summary(results: &SearchResult) -> String {
+    let SearchResult {
         query_truncated,
         total,
         total_capped,

@@ -8,9 +8,10 @@ use crate::client::ApplicationClient;
 use crate::error::Result;
 use crate::output::Output;
 use crate::render;
-use crate::wire::{GREATEST_NUMBER, Messages};
+use model::Number;
 use std::time::Duration;
 use tokio::time::sleep;
+use wire::MessageList;
 
 const PAGE: u64 = 200;
 
@@ -26,7 +27,7 @@ pub(crate) async fn tail(
         interval,
     } = arguments;
     let newest = application
-        .messages_before(chat.number, GREATEST_NUMBER, (*lines).max(1))
+        .messages_before(chat.number, Number::MAX.get(), (*lines).max(1))
         .await?;
     if !follow {
         let skipped = if *lines == 0 { newest.data.len() } else { 0 };
@@ -55,8 +56,8 @@ pub(crate) async fn tail(
 
 /// The number up to which a page is complete: it contains every message up to there, and no others can be
 /// stored later. At least `after`.
-pub(super) fn complete_through(page: &Messages, after: u64) -> u64 {
-    let through = page.complete_through.unwrap_or(after);
+pub(super) fn complete_through(page: &MessageList, after: u64) -> u64 {
+    let through = page.complete_through;
     page.next
         .map_or(through, |next| through.min(next))
         .max(after)
@@ -66,8 +67,8 @@ pub(super) fn complete_through(page: &Messages, after: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn page(next: Option<u64>, complete_through: Option<u64>) -> Messages {
-        Messages {
+    fn page(next: Option<u64>, complete_through: u64) -> MessageList {
+        MessageList {
             data: vec![],
             next,
             complete_through,
@@ -76,14 +77,14 @@ mod tests {
 
     #[test]
     fn a_cursor_stops_before_a_number_that_may_still_be_stored() {
-        assert_eq!(complete_through(&page(None, Some(11)), 10), 11);
-        assert_eq!(complete_through(&page(Some(30), Some(11)), 10), 11);
+        assert_eq!(complete_through(&page(None, 11), 10), 11);
+        assert_eq!(complete_through(&page(Some(30), 11), 10), 11);
     }
 
     #[test]
     fn a_cursor_never_passes_the_end_of_its_page_and_never_moves_back() {
-        assert_eq!(complete_through(&page(Some(12), Some(99)), 10), 12);
-        assert_eq!(complete_through(&page(None, Some(7)), 10), 10);
-        assert_eq!(complete_through(&page(None, None), 10), 10);
+        assert_eq!(complete_through(&page(Some(12), 99), 10), 12);
+        assert_eq!(complete_through(&page(None, 7), 10), 10);
+        assert_eq!(complete_through(&page(None, 0), 10), 10);
     }
 }

@@ -7,9 +7,9 @@ use crate::args::WatchArguments;
 use crate::client::ApplicationClient;
 use crate::error::Result;
 use crate::output::Output;
-use crate::render;
-use crate::wire::{Event, EventSubject, Events, Json};
+use crate::render::{self, EventSubject};
 use serde_json::json;
+use wire::{Event, EventPage, Json};
 
 pub(crate) async fn watch(
     application: &ApplicationClient<'_>,
@@ -17,7 +17,7 @@ pub(crate) async fn watch(
     WatchArguments { chat, mut after }: WatchArguments,
 ) -> Result<()> {
     loop {
-        let Events { data, next, reset } = application.events(after).await?;
+        let EventPage { data, next, reset } = application.events(after).await?;
         if reset {
             output.print_note("Some events were missed, because they are too old or were lost.");
             if output.is_json() {

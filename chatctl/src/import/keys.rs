@@ -89,16 +89,13 @@ fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::NewMessage;
     use std::collections::HashSet;
+    use wire::NewMessage;
 
     fn message(number: Option<u64>, content: &str) -> MessageOfLine {
         MessageOfLine {
             number,
-            new: NewMessage {
-                content: content.into(),
-                ..NewMessage::default()
-            },
+            new: NewMessage::text(content),
         }
     }
 

@@ -1,9 +1,10 @@
 //! Parses one line of an import file. Structure and types are checked here, so that an error can name the
 //! field. Limits, such as lengths, are checked by the server.
 
-use crate::wire::{GREATEST_NUMBER, Json, NewMessage};
+use model::Number;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use wire::{Json, NewMessage};
 
 /// A parsed line.
 #[derive(Debug, PartialEq)]
@@ -50,19 +51,16 @@ pub(crate) fn parse(text: &[u8]) -> Result<Line, String> {
     let number = fields.number("number")?;
     let author = fields.string("author")?;
     let content = fields.string("content")?;
-    let metadata = fields.object("metadata")?;
-    let reply_to = fields.number("reply_to")?;
-    let created_at = fields.string("created_at")?;
-    fields.finish()?;
     let has_text_or_number = content.is_some() || number.is_some();
     let new = NewMessage {
         content: content.unwrap_or_default(),
         author,
-        metadata,
-        reply_to,
-        created_at,
+        metadata: fields.object("metadata")?,
+        reply_to: fields.number("reply_to")?,
+        created_at: fields.string("created_at")?,
     };
-    let is_message = has_text_or_number || new != NewMessage::default();
+    fields.finish()?;
+    let is_message = has_text_or_number || new != NewMessage::text("");
     let message = is_message.then_some(MessageOfLine { number, new });
     Ok(Line { chat, message })
 }
@@ -126,7 +124,7 @@ impl Fields {
             return Ok(None);
         };
         match serde_json::from_str(value.as_str()) {
-            Ok(number @ 1..=GREATEST_NUMBER) => Ok(Some(number)),
+            Ok(number) if Number::new(number).is_some() => Ok(Some(number)),
             _ => Err(self.wrong_type(field, &value, "a whole number from 1 to 9007199254740991")),
         }
     }

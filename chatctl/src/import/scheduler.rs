@@ -7,9 +7,9 @@
 use super::item::Place;
 use super::line::{ChatId, ChatOfLine, MessageOfLine, parse};
 use super::renumber::Renumbering;
-use crate::wire::NewChat;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use wire::NewChat;
 
 /// Reading pauses while the waiting lines take at least this many bytes together.
 const MAX_WAITING_BYTES: u64 = 32 << 20;

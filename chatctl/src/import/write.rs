@@ -7,10 +7,11 @@ use super::keys::ImportKeys;
 use super::scheduler::OutgoingMessage;
 use crate::client::{ApplicationClient, Response};
 use crate::error::{Error, Refusal, Result};
-use crate::wire::{Accepted, NewMessage};
+use model::Content;
+use wire::{Accepted, NewMessage, ProblemType};
 
 /// How many characters the server accepts in a message.
-const LONGEST_TEXT: usize = 10_000;
+const LONGEST_TEXT: usize = Content::MAX_CHARACTERS;
 
 pub(crate) struct WrittenMessage {
     /// The number given by the server; that of the first part if the text was too long.
@@ -101,7 +102,9 @@ impl Writer<'_> {
             .and(self.outgoing.message.new.reply_to);
         match (self.create(new, key).await, target) {
             // An earlier run had not imported the target, so a deleted message took its place.
-            (Err(Error::Refused(refusal)), Some(target)) if refusal.is("idempotency-mismatch") => {
+            (Err(Error::Refused(refusal)), Some(target))
+                if refusal.is(ProblemType::IdempotencyMismatch) =>
+            {
                 new.reply_to = Some(self.leave_deleted_target(target).await?);
                 self.create(new, key).await.map(Some)
             }
@@ -124,17 +127,11 @@ impl Writer<'_> {
 
     /// Creates a message and deletes it, so that replies can refer to its number.
     async fn leave_deleted_message(&self, key: &str) -> Result<Response<Accepted>> {
-        let new = NewMessage {
-            content: "deleted".into(),
-            ..NewMessage::default()
-        };
-        let created = self.create(&new, key).await?;
-        let deleted = self
-            .application
-            .delete_message(self.outgoing.chat_number, created.body.number);
-        match deleted.await {
+        let created = self.create(&NewMessage::text("deleted"), key).await?;
+        let (chat, number) = (self.outgoing.chat_number, created.body.number);
+        match self.application.delete_message(chat, number).await {
             // An earlier run has deleted it.
-            Err(Error::Refused(refusal)) if refusal.is("gone") => Ok(created),
+            Err(Error::Refused(refusal)) if refusal.is(ProblemType::Gone) => Ok(created),
             result => result.map(|_| created),
         }
     }
@@ -175,7 +172,6 @@ fn split(text: &str, longest: usize) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Content;
 
     #[test]
     fn a_long_text_is_split_after_white_space() {
@@ -192,10 +188,5 @@ mod tests {
         ] {
             assert_eq!(split(text, 5), parts, "{text:?}");
         }
-    }
-
-    #[test]
-    fn the_longest_part_is_the_longest_text_of_the_server() {
-        assert_eq!(LONGEST_TEXT, Content::MAX_CHARACTERS);
     }
 }
