@@ -40,6 +40,7 @@ pub(crate) struct Request {
 
 #[derive(Debug)]
 pub(crate) struct Response<T> {
+    status: StatusCode,
     pub(crate) body: T,
     /// Whether the server replayed its response to an earlier request with the same idempotency key. Always
     /// false after a retry, because the earlier request may then have been the first attempt of this one.
@@ -84,10 +85,7 @@ impl Client {
     }
 
     /// Sends the request, and retries it until it succeeds, is refused, or `retry_for` has passed.
-    async fn send<T: DeserializeOwned>(
-        &self,
-        request: &Request,
-    ) -> Result<(StatusCode, Response<T>)> {
+    async fn send<T: DeserializeOwned>(&self, request: &Request) -> Result<Response<T>> {
         let mut retries = Retries::new(self.retry_for);
         let start = Instant::now();
         loop {
@@ -96,7 +94,11 @@ impl Client {
                     let replayed =
                         headers.contains_key("idempotent-replayed") && !retries.has_failures();
                     let body = self.decode(status, &body)?;
-                    return Ok((status, Response { body, replayed }));
+                    return Ok(Response {
+                        status,
+                        body,
+                        replayed,
+                    });
                 }
                 Ok((status, headers, body)) => {
                     let error = self.error_from_response(status, &body);

@@ -40,7 +40,7 @@ impl Client {
         key: &str,
     ) -> Result<Response<ApplicationWithKey>> {
         let request = create(path(["applications"]), &json!({ "name": name }), key);
-        Ok(self.send(&request).await?.1)
+        self.send(&request).await
     }
 
     pub(crate) async fn applications(&self, page: u64, per_page: u64) -> Result<ApplicationList> {
@@ -56,14 +56,12 @@ impl Client {
         path: Vec<String>,
         query: Vec<(&'static str, String)>,
     ) -> Result<T> {
-        let (_, response) = self
-            .send(&Request {
-                path,
-                query,
-                ..Request::default()
-            })
-            .await?;
-        Ok(response.body)
+        let request = Request {
+            path,
+            query,
+            ..Request::default()
+        };
+        Ok(self.send(&request).await?.body)
     }
 
     async fn change<T: DeserializeOwned>(
@@ -72,15 +70,13 @@ impl Client {
         path: Vec<String>,
         body: Option<Json>,
     ) -> Result<T> {
-        let (_, response) = self
-            .send(&Request {
-                method,
-                path,
-                body,
-                ..Request::default()
-            })
-            .await?;
-        Ok(response.body)
+        let request = Request {
+            method,
+            path,
+            body,
+            ..Request::default()
+        };
+        Ok(self.send(&request).await?.body)
     }
 }
 
@@ -135,11 +131,8 @@ impl ApplicationClient<'_> {
     }
 
     pub(crate) async fn create_chat(&self, new: &NewChat, key: &str) -> Result<Response<Accepted>> {
-        Ok(self
-            .client
-            .send(&create(self.path(&["chats"]), new, key))
-            .await?
-            .1)
+        let request = create(self.path(&["chats"]), new, key);
+        self.client.send(&request).await
     }
 
     /// Ascending by number, starting after `after`.
@@ -191,11 +184,8 @@ impl ApplicationClient<'_> {
         new: &NewMessage,
         key: &str,
     ) -> Result<Response<Accepted>> {
-        Ok(self
-            .client
-            .send(&create(self.chat_path(chat, &["messages"]), new, key))
-            .await?
-            .1)
+        let request = create(self.chat_path(chat, &["messages"]), new, key);
+        self.client.send(&request).await
     }
 
     /// Ascending by number, starting after `after`.
@@ -234,7 +224,7 @@ impl ApplicationClient<'_> {
     ) -> Result<Accepted> {
         let mut request = create(self.message_path(chat, number), change, key);
         request.method = Method::PATCH;
-        Ok(self.client.send(&request).await?.1.body)
+        Ok(self.client.send(&request).await?.body)
     }
 
     pub(crate) async fn delete_message(&self, chat: u64, number: u64) -> Result<Accepted> {
@@ -263,7 +253,7 @@ impl ApplicationClient<'_> {
             wait_seconds: Some(10),
             ..Request::default()
         };
-        Ok(self.client.send(&request).await?.1.body)
+        Ok(self.client.send(&request).await?.body)
     }
 
     /// Reads an object. If it is accepted but not stored yet, the server waits for it for up to five seconds.
@@ -273,13 +263,11 @@ impl ApplicationClient<'_> {
             wait_seconds: Some(5),
             ..Request::default()
         };
-        let (status, response) = self.client.send::<Json>(&request).await?;
+        let Response::<Json> { status, body, .. } = self.client.send(&request).await?;
         if status == StatusCode::ACCEPTED {
             return Ok(MaybeStored::Processing);
         }
-        let stored = self
-            .client
-            .decode(status, response.body.as_str().as_bytes())?;
+        let stored = self.client.decode(status, body.as_str().as_bytes())?;
         Ok(MaybeStored::Stored(stored))
     }
 

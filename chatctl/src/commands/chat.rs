@@ -1,6 +1,6 @@
 //! `chatctl chat`: chats of one application.
 
-use super::random_idempotency_key;
+use super::{print_pages, random_idempotency_key};
 use crate::args::PageArguments;
 use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::Result;
@@ -27,20 +27,8 @@ pub(crate) async fn list(
     output: &Output,
     page: &PageArguments,
 ) -> Result<()> {
-    let limit = if page.all { 200 } else { page.limit };
-    let mut after = page.after;
-    loop {
-        let chats = application.chats(after, limit).await?;
-        output.print_all(&chats.data, render::chat_line)?;
-        match chats.next {
-            Some(next) if page.all => after = next,
-            Some(next) => {
-                output.print_note(&format!("There are more: continue with --after {next}"));
-                return Ok(());
-            }
-            None => return Ok(()),
-        }
-    }
+    let read = async |after, limit| application.chats(after, limit).await;
+    print_pages(output, page, read, render::chat_line).await
 }
 
 pub(crate) async fn show(

@@ -1,6 +1,6 @@
 //! `chatctl send`, `list`, `show`, `edit` and `delete`: messages of one chat.
 
-use super::random_idempotency_key;
+use super::{print_pages, random_idempotency_key};
 use crate::args::{EditArguments, ListArguments, MessageArguments, SendArguments};
 use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::{Error, Result};
@@ -8,7 +8,7 @@ use crate::output::Output;
 use crate::render;
 use serde_json::json;
 use std::io::{self, Read};
-use wire::{MessageEdit, NewMessage};
+use wire::{List, MessageEdit, MessageList, NewMessage};
 
 pub(crate) async fn send(
     application: &ApplicationClient<'_>,
@@ -56,20 +56,12 @@ pub(crate) async fn list(
             .await?;
         return output.print_all(&messages.data, render::message);
     }
-    let limit = if page.all { 200 } else { page.limit };
-    let mut after = page.after;
-    loop {
-        let messages = application.messages(chat.number, after, limit).await?;
-        output.print_all(&messages.data, render::message)?;
-        match messages.next {
-            Some(next) if page.all => after = next,
-            Some(next) => {
-                output.print_note(&format!("There are more: continue with --after {next}"));
-                return Ok(());
-            }
-            None => return Ok(()),
-        }
-    }
+    let read = async |after, limit| {
+        let MessageList { data, next, .. } =
+            application.messages(chat.number, after, limit).await?;
+        Ok(List { data, next })
+    };
+    print_pages(output, page, read, render::message).await
 }
 
 pub(crate) async fn show(
