@@ -7,11 +7,8 @@ use std::path::Path;
 use testkit::dashboards::{dashboards, files, list, metrics_in, queries, read, rules, text};
 use testkit::kubernetes::repository;
 
-const METRIC_DEFINITIONS: [&str; 3] = [
-    "crates/telemetry/src/metrics/registry.rs",
-    "operator/src/metrics.rs",
-    "operator/src/metrics/systems.rs",
-];
+const CHAT_METRICS: &str = "crates/telemetry/src/metrics";
+const OPERATOR_METRICS: [&str; 2] = ["operator/src/metrics.rs", "operator/src/gauges.rs"];
 const RUNBOOKS: &str = "https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks";
 
 #[test]
@@ -74,9 +71,9 @@ fn every_alert_is_named_once_in_the_cluster_test() {
 
 #[test]
 fn rules_and_panels_use_only_existing_metrics() {
-    let definitions_of_metrics: String = METRIC_DEFINITIONS
-        .map(|path| read(repository(path)))
-        .concat();
+    let of_chat = files(CHAT_METRICS, "rs").into_iter().map(read);
+    let of_operator = OPERATOR_METRICS.map(|path| read(repository(path)));
+    let definitions_of_metrics: String = of_chat.chain(of_operator).collect();
     let rules = [rules("alert"), rules("record")].concat();
     let of_rules = rules.iter().map(|rule| text(&rule["expr"]).to_owned());
     let of_panels = queries().into_iter().map(|query| query.expression);

@@ -314,8 +314,8 @@ impl Field for Metadata {
 
 impl Field for Access {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let invalid = || InvalidValue::new("is neither 'read' nor 'write'", "send one of the two");
-        Self::parse(&String::from_json(value)?).ok_or_else(invalid)
+        let invalid = |_| InvalidValue::new("is neither 'read' nor 'write'", "send one of the two");
+        String::from_json(value)?.parse().map_err(invalid)
     }
 
     fn schema() -> Value {

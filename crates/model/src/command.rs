@@ -9,6 +9,7 @@ use crate::{
     Number, Rev, Uid,
 };
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantNames};
 use tokio::time::Instant;
 
 /// The version of the command format that this program writes. A worker gives commands of a newer version
@@ -36,8 +37,9 @@ pub struct Origin {
     pub deadline: Option<Instant>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Command {
     CreateChat(CreateChat),
     EditChat(EditChat),
@@ -152,10 +154,13 @@ pub struct IndexRows {
 }
 
 /// The queues for commands. `name` is the name of the queue in the broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, VariantNames)]
 pub enum Queue {
+    #[strum(serialize = "chat.chats")]
     Chats,
+    #[strum(serialize = "chat.messages")]
     Messages,
+    #[strum(serialize = "chat.indexing")]
     Indexing,
 }
 
@@ -163,11 +168,7 @@ impl Queue {
     pub const ALL: [Self; 3] = [Self::Chats, Self::Messages, Self::Indexing];
 
     pub const fn name(self) -> &'static str {
-        match self {
-            Self::Chats => "chat.chats",
-            Self::Messages => "chat.messages",
-            Self::Indexing => "chat.indexing",
-        }
+        Self::VARIANTS[self as usize]
     }
 }
 
@@ -227,15 +228,7 @@ impl Command {
     }
 
     pub fn kind(&self) -> &'static str {
-        match self {
-            Self::CreateChat(_) => "create_chat",
-            Self::EditChat(_) => "edit_chat",
-            Self::DeleteChat(_) => "delete_chat",
-            Self::CreateMessage(_) => "create_message",
-            Self::EditMessage(_) => "edit_message",
-            Self::DeleteMessage(_) => "delete_message",
-            Self::IndexRows(_) => "index_rows",
-        }
+        self.into()
     }
 }
 
@@ -293,7 +286,8 @@ mod double_option {
 }
 
 /// Why a command became a dead letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "snake_case")]
 pub enum DeadLetterReason {
     Decode,
     /// The store refuses a value in the command.
@@ -304,15 +298,8 @@ pub enum DeadLetterReason {
 }
 
 impl DeadLetterReason {
-    pub const ALL: [Self; 4] = [Self::Decode, Self::Refused, Self::Failed, Self::Collision];
-
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Decode => "decode",
-            Self::Refused => "refused",
-            Self::Failed => "failed",
-            Self::Collision => "collision",
-        }
+        self.into()
     }
 }
 

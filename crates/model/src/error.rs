@@ -4,6 +4,7 @@
 //! whether to retry a command or to make it a dead letter.
 
 use crate::{GapCause, Number, Uid};
+use strum::IntoStaticStr;
 
 /// The end of the error if the tables are too new.
 pub const USE_LATER_RELEASE: &str = "use the release that migrated it, or a later one";
@@ -12,7 +13,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 type Source = Box<dyn std::error::Error + Send + Sync>;
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Error {
     /// The object does not exist, or it belongs to another tenant. Callers cannot distinguish the two.
     #[error("the object does not exist")]
@@ -109,27 +111,7 @@ pub enum InvalidUserToken {
 impl Error {
     /// The name of the variant, for traces.
     pub fn kind(&self) -> &'static str {
-        match self {
-            Self::NotFound => "not_found",
-            Self::NeverStored { .. } => "never_stored",
-            Self::Gone => "gone",
-            Self::NotYetStored => "not_yet_stored",
-            Self::Invalid { .. } => "invalid",
-            Self::Refused(_) => "refused",
-            Self::Unauthenticated => "unauthenticated",
-            Self::InvalidUserToken(_) => "invalid_user_token",
-            Self::InFlight { .. } => "in_flight",
-            Self::IdempotencyMismatch => "idempotency_mismatch",
-            Self::PreconditionFailed => "precondition_failed",
-            Self::QuotaExceeded { .. } => "quota_exceeded",
-            Self::Conflict => "conflict",
-            Self::Busy(_) => "busy",
-            Self::Unroutable => "unroutable",
-            Self::OutcomeUnknown { .. } => "outcome_unknown",
-            Self::Unavailable { .. } => "unavailable",
-            Self::SchemaTooNew { .. } => "schema_too_new",
-            Self::Internal(_) => "internal",
-        }
+        self.into()
     }
 
     pub fn internal(source: impl Into<Source>) -> Self {

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;
+use strum::{IntoStaticStr, VariantNames};
 use time::format_description::well_known::Rfc3339;
 use uuid::Uuid;
 
@@ -353,7 +354,8 @@ impl ChatKey {
 }
 
 /// A sequence of numbers. Each scope is numbered independently of the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "snake_case")]
 pub enum Scope {
     /// The chats of an application.
     Chats(AppId),
@@ -375,11 +377,7 @@ impl Scope {
 
     /// What is numbered, for logs and metrics.
     pub fn kind(self) -> &'static str {
-        match self {
-            Self::Chats(_) => "chats",
-            Self::Messages(_) => "messages",
-            Self::Revs(_) => "revs",
-        }
+        self.into()
     }
 
     pub fn parse(key: &str) -> Option<Self> {

@@ -4,6 +4,7 @@ use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
 use crate::text::{Author, Content, Name, User};
 use serde::{Deserialize, Serialize};
+use strum::{EnumString, IntoStaticStr, VariantNames};
 
 /// Whether a row is visible. `Deleted` is final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,7 +45,8 @@ pub fn text_bytes<'a>(texts: impl IntoIterator<Item = Option<&'a str>>) -> usize
 }
 
 /// What a key of an application allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumString, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Access {
     /// Only reading and searching.
     Read,
@@ -54,16 +56,7 @@ pub enum Access {
 
 impl Access {
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Read => "read",
-            Self::Write => "write",
-        }
-    }
-
-    pub fn parse(text: &str) -> Option<Self> {
-        [Self::Read, Self::Write]
-            .into_iter()
-            .find(|access| access.as_str() == text)
+        self.into()
     }
 }
 
@@ -165,7 +158,8 @@ pub struct Gap {
     pub noted_at: Millis,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumString, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "snake_case")]
 pub enum GapCause {
     /// The number was assigned to a request that was never stored.
     Voided,
@@ -175,16 +169,7 @@ pub enum GapCause {
 
 impl GapCause {
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Voided => "voided",
-            Self::BlockLost => "block_lost",
-        }
-    }
-
-    pub fn parse(text: &str) -> Option<Self> {
-        [Self::Voided, Self::BlockLost]
-            .into_iter()
-            .find(|cause| cause.as_str() == text)
+        self.into()
     }
 }
 

@@ -13,6 +13,7 @@ use crate::{
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::{AddAssign, Sub};
+use strum::{AsRefStr, VariantNames};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChatRow {
@@ -224,7 +225,8 @@ impl Sub for Count {
 }
 
 /// The result of one command. Its delivery may be acknowledged after every outcome but `Collision`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, AsRefStr, VariantNames)]
+#[strum(serialize_all = "snake_case")]
 pub enum CommandOutcome {
     /// The create added a row.
     New,
@@ -244,32 +246,4 @@ pub enum CommandOutcome {
     ApplicationDeleted,
     /// The number belongs to another uid. This must not happen (I3); nothing was changed.
     Collision,
-}
-
-impl CommandOutcome {
-    pub const ALL: [Self; 9] = [
-        Self::New,
-        Self::Filled,
-        Self::Same,
-        Self::Aliased,
-        Self::Applied,
-        Self::Unchanged,
-        Self::PreconditionFailed,
-        Self::ApplicationDeleted,
-        Self::Collision,
-    ];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::New => "new",
-            Self::Filled => "filled",
-            Self::Same => "same",
-            Self::Aliased => "aliased",
-            Self::Applied => "applied",
-            Self::Unchanged => "unchanged",
-            Self::PreconditionFailed => "precondition_failed",
-            Self::ApplicationDeleted => "application_deleted",
-            Self::Collision => "collision",
-        }
-    }
 }

@@ -41,7 +41,7 @@ async fn the_time_until_a_command_is_stored_or_indexed_is_measured() {
     system.stop().await;
     let text = metrics::render();
     for queue in Queue::ALL.map(Queue::name) {
-        let count = format!("{}_count{{queue=\"{queue}\"}} ", metrics::COMMAND_AGE);
+        let count = format!("chat_command_age_seconds_count{{queue=\"{queue}\"}} ");
         let count = text.lines().find_map(|line| line.strip_prefix(&count));
         assert!(
             count.is_some_and(|count| count != "0"),

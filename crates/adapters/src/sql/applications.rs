@@ -7,9 +7,7 @@ use super::statement::insert;
 use super::{Query, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
-use model::{
-    Access, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage,
-};
+use model::{Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage};
 use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     NewApplication,
@@ -311,7 +309,7 @@ fn key_record(row: &AnyRow) -> Result<KeyRecord> {
     Ok(KeyRecord {
         id: KeyId::parse(&id).ok_or_else(|| damaged("a key id"))?,
         hash: hash.try_into().map_err(|_| damaged("a key's hash"))?,
-        access: Access::parse(&access).ok_or_else(|| damaged("a key's access"))?,
+        access: access.parse().map_err(|_| damaged("a key's access"))?,
         created_at: row.millis()?,
         expires_at: row.optional_millis()?,
         revoked_at: row.optional_millis()?,

@@ -214,7 +214,7 @@ impl<'r> ColumnReader<'r> {
 
     pub(super) fn cause(&mut self) -> Result<GapCause> {
         let text: String = self.get()?;
-        GapCause::parse(&text).ok_or_else(|| damaged("a cause of a gap"))
+        text.parse().map_err(|_| damaged("a cause of a gap"))
     }
 
     /// Reads `lo`, `hi`, `cause` and `noted_at`.

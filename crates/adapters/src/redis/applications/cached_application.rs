@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use model::error::{Error, Result};
-use model::{Access, AppId, KeyId, KeyRecord, Millis, Quota, Token, Usage};
+use model::{AppId, KeyId, KeyRecord, Millis, Quota, Token, Usage};
 use ports::ApplicationRecord;
 use serde::{Deserialize, Serialize};
 
@@ -61,7 +61,7 @@ pub(super) fn decode(text: &str, token: Token) -> Option<ApplicationRecord> {
         Some(KeyRecord {
             id: key.id,
             hash: bytes(&key.hash)?,
-            access: Access::parse(&key.access)?,
+            access: key.access.parse().ok()?,
             created_at: key.created_at,
             expires_at: key.expires_at,
             revoked_at: key.revoked_at,
@@ -84,6 +84,7 @@ fn bytes(text: &str) -> Option<[u8; 32]> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Access;
 
     #[test]
     fn an_encoded_application_can_be_decoded_and_does_not_contain_its_token() {
