@@ -9,6 +9,7 @@ mod auth_failures;
 mod client_address;
 mod context;
 mod cors;
+mod description;
 mod error;
 mod host_and_origin;
 mod limits;
@@ -25,5 +26,6 @@ mod state;
 mod streams;
 mod trace_context;
 
-pub use router::{document, router};
+pub use openapi::document;
+pub use router::router;
 pub use settings::ApiSettings;

@@ -119,11 +119,8 @@ async fn run_handler(
     context.record(|record| record.permit = Some(permit));
     limits::count(api, context, RateLimitKey::Client(context.client)).await?;
     // A cancelled handler leaves no command half accepted, because `Ops` accepts each command in its own task.
-    let result = tokio::time::timeout(
-        REQUEST_TIMEOUT,
-        AssertUnwindSafe(next.run(request)).catch_unwind(),
-    );
-    match result.await {
+    let handler = AssertUnwindSafe(next.run(request)).catch_unwind();
+    match tokio::time::timeout(REQUEST_TIMEOUT, handler).await {
         Ok(Ok(response)) => Ok(response),
         Ok(Err(_panic)) => {
             tracing::error!(request_id = context.request_id, "a handler panicked");

@@ -1,10 +1,12 @@
-//! Extractors: they turn the parts of a request into valid values, or refuse the request.
+//! Extractors: they turn the parts of a request into valid values, or refuse the request. Each
+//! also describes what it reads, for the OpenAPI document.
 
 pub(crate) mod auth;
 pub(crate) mod body;
 pub(crate) mod conditions;
 pub(crate) mod fields;
 mod form;
+pub(crate) mod headers;
 pub(crate) mod idempotency;
 pub(crate) mod long_request;
 pub(crate) mod media_type;

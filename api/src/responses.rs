@@ -1,5 +1,6 @@
 //! The responses that several routes have in common: lists, and what is accepted but not stored yet.
 
+use crate::description::{Describe, RouteDescription};
 use crate::request::query::encode;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -65,34 +66,55 @@ pub(crate) fn set_location(response: &mut Response, location: &str, replayed: bo
     }
 }
 
-/// A page of a list, with a `Link` to the next one. `uri` is that of the request.
-pub(crate) fn list_response<T: Serialize, C: Serialize + ToString>(
-    uri: &Uri,
-    limit: u32,
-    data: Vec<impl Into<T>>,
-    next: Option<C>,
-) -> Response {
-    let data = data.into_iter().map(Into::into).collect();
-    let list = List::<T, C> { data, next };
-    let mut response = json(StatusCode::OK, &list);
-    if let Some(next) = &list.next {
-        set_next_link(
-            &mut response,
-            uri.path(),
-            &[("after", &next.to_string()), ("limit", &limit.to_string())],
-        );
+/// The response with a page of a list.
+pub(crate) struct ListResponse(Response);
+
+impl ListResponse {
+    /// Without a `Link` to the next page.
+    pub(crate) fn new(page: &impl Serialize) -> Self {
+        Self(json(StatusCode::OK, page))
     }
-    response
+
+    /// A `List`, with a `Link` to the next page if there is one. `uri` is that of the request.
+    pub(crate) fn of<T: Serialize, C: Serialize + ToString>(
+        uri: &Uri,
+        limit: u32,
+        data: Vec<impl Into<T>>,
+        next: Option<C>,
+    ) -> Self {
+        let data = data.into_iter().map(Into::into).collect();
+        let list = List::<T, C> { data, next };
+        let mut response = Self::new(&list);
+        if let Some(next) = list.next {
+            response.link_next(
+                uri,
+                &[("after", &next.to_string()), ("limit", &limit.to_string())],
+            );
+        }
+        response
+    }
+
+    /// Adds a `Link` to the next page (RFC 8288): the same path with these parameters.
+    pub(crate) fn link_next(&mut self, uri: &Uri, parameters: &[(&str, &str)]) {
+        let pairs: Vec<String> = parameters
+            .iter()
+            .map(|(name, value)| format!("{name}={}", encode(value)))
+            .collect();
+        let link = format!("<{}?{}>; rel=\"next\"", uri.path(), pairs.join("&"));
+        if let Ok(link) = HeaderValue::try_from(link) {
+            self.0.headers_mut().insert(header::LINK, link);
+        }
+    }
 }
 
-/// Adds a `Link` to the next page (RFC 8288): the same path with these parameters.
-pub(crate) fn set_next_link(response: &mut Response, path: &str, parameters: &[(&str, &str)]) {
-    let pairs: Vec<String> = parameters
-        .iter()
-        .map(|(name, value)| format!("{name}={}", encode(value)))
-        .collect();
-    if let Ok(link) = HeaderValue::from_str(&format!("<{path}?{}>; rel=\"next\"", pairs.join("&")))
-    {
-        response.headers_mut().insert(header::LINK, link);
+impl IntoResponse for ListResponse {
+    fn into_response(self) -> Response {
+        self.0
+    }
+}
+
+impl Describe for ListResponse {
+    fn describe(route: &mut RouteDescription) {
+        route.add_response_header("Link", &[200]);
     }
 }

@@ -1,11 +1,9 @@
-//! The router of the API and its OpenAPI document, built from the same list of routes. The document describes each
-//! route once, but the router serves it under several paths: with and without `/api/v1`, and under its `aliases`.
+//! The router of the API. It serves each route under several paths: with and without `/api/v1`, and
+//! under its `aliases`.
 
 use crate::error::HttpProblem;
 use crate::paths::BASE_PATH;
-use crate::routes::{
-    administration, applications, chats, events, members, messages, reads, search, webhooks,
-};
+use crate::routes::{self, Route};
 use crate::settings::ApiSettings;
 use crate::state::ApiState;
 use crate::{aliases, cors, middleware, openapi, page, paths};
@@ -21,8 +19,6 @@ use serde_json::{Value, json};
 use std::sync::{Arc, LazyLock};
 use tower::Layer;
 use tower::util::MapRequestLayer;
-use utoipa::OpenApi;
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use utoipa_swagger_ui::{Config, SwaggerUi};
 
 /// The router of the whole HTTP API. `ops` and `limiter` determine the backends it runs on.
@@ -36,15 +32,12 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
     };
 
     let mut router = Router::new();
-    for (_, paths, methods) in routes() {
-        for path in paths.paths.keys() {
-            let alias = aliases::under_apps(path, &methods);
-            for (served_path, methods) in alias.into_iter().chain([(path.clone(), methods.clone())])
-            {
-                let methods = methods.layer(middleware(path));
-                router = router.route(&format!("{BASE_PATH}{served_path}"), methods.clone());
-                router = router.route(&served_path, methods);
-            }
+    for Route { path, methods, .. } in routes::all() {
+        let alias = aliases::under_apps(&path, &methods);
+        for (served_path, methods) in alias.into_iter().chain([(path.clone(), methods)]) {
+            let methods = methods.layer(middleware(&path));
+            router = router.route(&format!("{BASE_PATH}{served_path}"), methods.clone());
+            router = router.route(&served_path, methods);
         }
     }
     // Some load balancers, such as Google's, send requests only to backends that answer 200 at `/`.
@@ -90,7 +83,7 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
 
 /// Shows the OpenAPI document. Behind a prefix, programs and Swagger UI learn from it where the API is.
 async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> Json<Value> {
-    static DOCUMENT: LazyLock<Value> = LazyLock::new(document);
+    static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi::document);
     let mut shown = DOCUMENT.clone();
     let prefix = paths::removed_prefix(&request, api.settings.trusted_proxies);
     if !prefix.is_empty() {
@@ -106,31 +99,4 @@ async fn redirect_relatively(mut response: Response) -> Response {
         *location = HeaderValue::from_static("docs/");
     }
     response
-}
-
-/// The OpenAPI document, generated from the same list of routes as `router`.
-pub fn document() -> Value {
-    let mut described_routes = OpenApiRouter::new();
-    for route in routes() {
-        described_routes = described_routes.routes(route);
-    }
-    let document = OpenApiRouter::with_openapi(openapi::BaseDocument::openapi());
-    openapi::complete(document.nest(BASE_PATH, described_routes).get_openapi())
-}
-
-fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    [
-        applications::routes(),
-        chats::routes(),
-        messages::routes(),
-        search::routes(),
-        members::routes(),
-        reads::routes(),
-        events::routes(),
-        webhooks::routes(),
-        administration::routes(),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
 }

@@ -8,8 +8,9 @@
 //! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys of applications, and
 //! `SigningKeys` the tokens of users. `host_and_origin` protects a server without keys.
 
-use super::path::{CHAT, TOKEN, path_numbers, path_parameter, path_parameters};
+use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
+use crate::description::{Credentials, Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::limits::{self, RateLimitKey};
 use crate::state::ApiState;
@@ -24,6 +25,7 @@ use model::{Access, IdempotencyKey, KeyId, TenantId, User, clock};
 use ops::{Caller, Credential};
 use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
+use serde_json::json;
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
 use wire::ProblemType;
@@ -62,8 +64,15 @@ impl FromRequestParts<Arc<ApiState>> for TenantRequest {
         parts: &mut Parts,
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
-        let parameters = path_parameters(parts).await?;
-        authenticate_application(api, parts, path_parameter(&parameters, TOKEN)).await
+        let token = path_parameter(parts, TOKEN).await?;
+        authenticate_application(api, parts, token).await
+    }
+}
+
+impl Describe for TenantRequest {
+    fn describe(route: &mut RouteDescription) {
+        CallerRequest::describe(route);
+        route.accept(Credentials::ApplicationKey);
     }
 }
 
@@ -77,9 +86,16 @@ impl FromRequestParts<Arc<ApiState>> for CallerRequest {
         parts: &mut Parts,
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
-        let parameters = path_parameters(parts).await?;
-        let request = authenticate(api, parts, path_parameter(&parameters, TOKEN));
-        request.await.map(Self)
+        let token = path_parameter(parts, TOKEN).await?;
+        authenticate(api, parts, token).await.map(Self)
+    }
+}
+
+impl Describe for CallerRequest {
+    fn describe(route: &mut RouteDescription) {
+        route.accept(Credentials::UserToken);
+        route.add_path_parameter(TOKEN, "The application.", json!({ "type": "string" }));
+        route.add_problems(&[ProblemType::NotFound, ProblemType::Gone]);
     }
 }
 
@@ -104,11 +120,59 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
     }
 }
 
+impl Describe for ChatRequest {
+    fn describe(route: &mut RouteDescription) {
+        CallerRequest::describe(route);
+    }
+}
+
+/// A request that names its application and chat in the body, so it is authenticated after the body is parsed. If keys are
+/// required, a request without any credential is refused before its body is read.
+pub(crate) struct UnauthenticatedRequest(Parts);
+
+impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        api: &Arc<ApiState>,
+    ) -> Result<Self, HttpProblem> {
+        match credential(&api.settings.auth, &parts.headers) {
+            Credential::Missing => Err(HttpProblem::unauthenticated()),
+            Credential::Open | Credential::Admin | Credential::Key(_) | Credential::IssuedBy(_) => {
+                Ok(Self(parts.clone()))
+            }
+        }
+    }
+}
+
+impl Describe for UnauthenticatedRequest {
+    fn describe(route: &mut RouteDescription) {
+        route.accept(Credentials::ApplicationKey);
+        route.add_problems(&[
+            ProblemType::NotFound,
+            ProblemType::Gone,
+            ProblemType::NotYetStored,
+        ]);
+    }
+}
+
+impl UnauthenticatedRequest {
+    /// Authenticates the request for the application `token`. Refuses users.
+    pub(crate) async fn authenticate(
+        &self,
+        api: &ApiState,
+        token: &str,
+    ) -> Result<TenantRequest, HttpProblem> {
+        authenticate_application(api, &self.0, token.to_owned()).await
+    }
+}
+
 /// Like `authenticate`, but refuses users.
-pub(crate) async fn authenticate_application(
+async fn authenticate_application(
     api: &ApiState,
     parts: &Parts,
-    token: &str,
+    token: String,
 ) -> Result<TenantRequest, HttpProblem> {
     let request = authenticate(api, parts, token).await?;
     match request.user {
@@ -122,10 +186,10 @@ pub(crate) async fn authenticate_application(
 async fn authenticate(
     api: &ApiState,
     parts: &Parts,
-    token: &str,
+    token: String,
 ) -> Result<TenantRequest, HttpProblem> {
     let context = RequestContext::of(parts);
-    let authentication = verify(api, &parts.headers, token).map_err(HttpProblem::from);
+    let authentication = verify(api, &parts.headers, &token).map_err(HttpProblem::from);
     let (caller, user) = api
         .auth_failures
         .limit(context.client, &parts.headers, authentication)
@@ -148,7 +212,7 @@ async fn authenticate(
     }
     Ok(TenantRequest {
         id: caller.tenant,
-        token: token.to_owned(),
+        token,
         user,
         key: caller.key,
         uri: parts.uri.clone(),
@@ -187,13 +251,21 @@ impl FromRequestParts<Arc<ApiState>> for Admin {
         let headers = &parts.headers;
         let authentication = async { require_admin(&api.settings.auth, headers) };
         let client = RequestContext::of(parts).client;
-        let limited = api.auth_failures.limit(client, headers, authentication);
-        limited.await.map(|()| Self)
+        api.auth_failures
+            .limit(client, headers, authentication)
+            .await?;
+        Ok(Self)
+    }
+}
+
+impl Describe for Admin {
+    fn describe(route: &mut RouteDescription) {
+        route.accept(Credentials::AdminKey);
     }
 }
 
 /// The credential that was sent with the request.
-pub(crate) fn credential<'a>(auth: &Auth, headers: &'a HeaderMap) -> Credential<'a> {
+fn credential<'a>(auth: &Auth, headers: &'a HeaderMap) -> Credential<'a> {
     match (auth, bearer(headers)) {
         (Auth::None, _) => Credential::Open,
         (Auth::Keys { .. }, None) => Credential::Missing,
@@ -219,7 +291,7 @@ fn is_same_key(key: &SecretString, sent: &str) -> bool {
 
 /// Accepts only administrators. An application's key or a user's token, valid or not, is `Forbidden`; any other key is
 /// `Unauthenticated`.
-pub(crate) fn require_admin(auth: &Auth, headers: &HeaderMap) -> Result<(), HttpProblem> {
+fn require_admin(auth: &Auth, headers: &HeaderMap) -> Result<(), HttpProblem> {
     let forbidden = |detail: &str| Err(HttpProblem::new(ProblemType::Forbidden, detail));
     if user_token(headers).is_some() {
         return forbidden("this needs the admin key, not the token of a user");

@@ -4,6 +4,7 @@ use super::fields::{self, Fields, RequestBody, json_type};
 use super::form::{self, Pair};
 use super::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
 use crate::context::RequestContext;
+use crate::description::{BodyDescription, Describe, RouteDescription};
 use crate::error::{HttpProblem, WHOLE_BODY};
 use crate::state::{ApiState, MAX_BODY_BYTES};
 use axum::body::{Body, HttpBody};
@@ -15,13 +16,10 @@ use http_body_util::BodyExt;
 use process::BODY_TIMEOUT;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::{RawValue, to_raw_value};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use utoipa::openapi::{RefOr, Schema};
-use utoipa::{PartialSchema, ToSchema};
 use wire::ProblemType;
 
 /// The parsed body of a request.
@@ -56,15 +54,26 @@ impl<T: RequestBody> FromRequest<Arc<ApiState>> for EditBody<T> {
 /// For routes that change something and have no body: any field is refused, not ignored.
 pub(crate) type NoBody = ParsedBody<()>;
 
-impl<T: RequestBody> PartialSchema for ParsedBody<T> {
-    fn schema() -> RefOr<Schema> {
-        serde_json::from_value(fields::schema::<T>()).expect("`fields` generates a valid schema")
+impl<T: RequestBody> Describe for ParsedBody<T> {
+    fn describe(route: &mut RouteDescription) {
+        let schema = serde_json::from_value(fields::schema::<T>());
+        route.body = (T::NAME != <()>::NAME).then(|| BodyDescription {
+            name: T::NAME,
+            schema: schema.expect("`fields` generates a valid schema"),
+            is_required: !T::CAN_BE_EMPTY,
+        });
+        route.add_problems(&[
+            ProblemType::MalformedBody,
+            ProblemType::BodyTimeout,
+            ProblemType::BodyTooLarge,
+            ProblemType::UnsupportedMediaType,
+        ]);
     }
 }
 
-impl<T: RequestBody> ToSchema for ParsedBody<T> {
-    fn name() -> Cow<'static, str> {
-        T::NAME.into()
+impl<T: RequestBody> Describe for EditBody<T> {
+    fn describe(route: &mut RouteDescription) {
+        ParsedBody::<T>::describe(route);
     }
 }
 
@@ -295,8 +304,8 @@ mod tests {
             Ok::<_, Infallible>(Bytes::from_owner(byte))
         });
         let memory = Semaphore::new(1_000);
-        let received = read_body(Body::from_stream(stream::iter(chunks)), &memory);
-        assert_eq!(received.await.unwrap(), [b' '; 1_000]);
+        let received = read_body(Body::from_stream(stream::iter(chunks)), &memory).await;
+        assert_eq!(received.unwrap(), [b' '; 1_000]);
         assert_eq!(memory.available_permits(), 1_000);
     }
 

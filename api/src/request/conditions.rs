@@ -4,8 +4,9 @@
 //! number of messages: GET shows it, so it counts for `If-None-Match`. An edit does not depend on it, so `If-Match`
 //! ignores it.
 
-use super::prefer::{MAX_WAIT_S, WaitPreference};
+use super::prefer::{MAX_WAIT_S, WAIT, WaitPreference};
 use super::refuse_header;
+use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
@@ -15,8 +16,8 @@ use model::command::Origin;
 use model::error::Error;
 use model::{FieldRevs, IfMatch, Rev};
 use ops::{ChangeOptions, MaybeStored};
-use std::convert::Infallible;
 use std::time::Duration;
+use wire::ProblemType;
 
 /// The opaque part of an entity tag, without its quotes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,23 +63,21 @@ pub(crate) struct ChangeHeaders {
     pub(crate) wait: WaitPreference,
 }
 
-pub(crate) const IF_MATCH: &str = "If-Match";
+const IF_MATCH: &str = "If-Match";
 const IF_NONE_MATCH: &str = "If-None-Match";
 /// A client needs one tag. More than this could make a command too large.
 const MAX_TAGS: usize = 100;
 
-impl<S: Sync> FromRequestParts<S> for ChangeHeaders {
-    type Rejection = HttpProblem;
-
+impl ChangeHeaders {
     /// An invalid header is refused: if it were ignored, the edit could overwrite another one.
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+    pub(super) fn parse(headers: &HeaderMap) -> Result<Self, HttpProblem> {
         refuse_header(
-            &parts.headers,
+            headers,
             IF_NONE_MATCH,
             "is supported only for GET",
             "leave it out, or send the ETag of an earlier response as If-Match",
         )?;
-        let if_match = match Tags::of(&parts.headers, header::IF_MATCH) {
+        let if_match = match Tags::of(headers, header::IF_MATCH) {
             None => None,
             Some(Tags::Any) => Some(IfMatch::Any),
             Some(Tags::Listed(tags)) if (1..=MAX_TAGS).contains(&tags.len()) => {
@@ -97,12 +96,22 @@ impl<S: Sync> FromRequestParts<S> for ChangeHeaders {
         };
         Ok(Self {
             if_match,
-            wait: WaitPreference::of(&parts.headers),
+            wait: WaitPreference::of(headers),
         })
     }
-}
 
-impl ChangeHeaders {
+    /// `until` says what a client can wait for.
+    pub(super) fn describe(route: &mut RouteDescription, until: &str) {
+        let about = format!(
+            "The ETag of an earlier response: the change is made only if the {} is still the same.",
+            route.object
+        );
+        // The API also accepts a list of tags. One is enough for every client.
+        route.add_header(IF_MATCH, &about, Some(r#"^(\*|"[!#-~]*")$"#));
+        route.add_problems(&[ProblemType::PreconditionFailed]);
+        WaitPreference::describe(route, &format!("{WAIT} until {until}"));
+    }
+
     /// For an edit that changes nothing: the object as soon as it is stored. `read` waits as long as it is told.
     pub(crate) async fn unchanged<T, F>(
         &self,
@@ -140,6 +149,8 @@ impl ChangeHeaders {
 /// could be made although the condition does not hold.
 pub(crate) struct Unconditional;
 
+impl Describe for Unconditional {}
+
 impl<S: Sync> FromRequestParts<S> for Unconditional {
     type Rejection = HttpProblem;
 
@@ -155,15 +166,15 @@ impl<S: Sync> FromRequestParts<S> for Unconditional {
 /// The `If-None-Match` header of a GET.
 pub(crate) struct IfNoneMatch(Option<Tags>);
 
-impl<S: Sync> FromRequestParts<S> for IfNoneMatch {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self(Tags::of(&parts.headers, header::IF_NONE_MATCH)))
-    }
-}
-
 impl IfNoneMatch {
+    pub(super) fn of(headers: &HeaderMap) -> Self {
+        Self(Tags::of(headers, header::IF_NONE_MATCH))
+    }
+
+    pub(super) fn describe(route: &mut RouteDescription) {
+        route.add_header(IF_NONE_MATCH, "The ETag of an earlier response.", None);
+    }
+
     /// The response to a GET of the object with this tag: 304 without a body if the client already has it, otherwise
     /// `response`. An invalid header matches nothing.
     pub(crate) fn respond(&self, tag: &EntityTag, response: impl FnOnce() -> Response) -> Response {

@@ -2,6 +2,7 @@
 
 use super::auth::TenantRequest;
 use crate::context::RequestContext;
+use crate::description::Describe;
 use crate::error::HttpProblem;
 use crate::state::ApiState;
 use crate::streams::StreamPermit;
@@ -28,6 +29,8 @@ impl<S: Sync> FromRequestParts<S> for LongRequest {
         })
     }
 }
+
+impl Describe for LongRequest {}
 
 impl LongRequest {
     /// Exchanges the permit of the request for that of a stream. Fails if there is none left.

@@ -1,33 +1,32 @@
 //! Extractors for the parameters in the path of a request.
 
-use super::fields::parse_whole_number;
+use super::fields::{Field, parse_whole_number};
+use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http::request::Parts;
-use model::{InvalidValue, Number, User};
-use wire::FieldError;
+use model::{InvalidValue, Name, Number, User};
+use serde_json::json;
+use wire::{FieldError, ProblemType};
 
-pub(crate) const TOKEN: &str = "token";
-pub(crate) const CHAT: &str = "chat_number";
-pub(crate) const MESSAGE: &str = "message_number";
-pub(crate) const KEY: &str = "key_id";
-pub(crate) const USER: &str = "user";
+pub(super) const TOKEN: &str = "token";
+pub(super) const CHAT: &str = "chat_number";
+const MESSAGE: &str = "message_number";
+const KEY: &str = "key_id";
+const USER: &str = "user";
+const WEBHOOK: &str = "webhook_id";
 
-pub(super) async fn path_parameters(parts: &mut Parts) -> Result<RawPathParams, HttpProblem> {
-    let parameters = RawPathParams::from_request_parts(parts, &()).await;
-    parameters.map_err(|_| {
-        HttpProblem::invalid_field(
-            "(path)",
+/// The decoded text at `{name}` in the template of the route.
+pub(super) async fn path_parameter(parts: &mut Parts, name: &str) -> Result<String, HttpProblem> {
+    let Ok(parameters) = RawPathParams::from_request_parts(parts, &()).await else {
+        let (problem, fix) = (
             "is not UTF-8 after percent-decoding",
             "encode text as UTF-8",
-        )
-    })
-}
-
-pub(crate) fn path_parameter<'a>(parameters: &'a RawPathParams, name: &str) -> &'a str {
-    let mut parameters = parameters.iter();
-    let parameter = parameters.find(|(known, _)| *known == name);
-    parameter.expect("the route's template has this name").1
+        );
+        return Err(HttpProblem::invalid_field("(path)", problem, fix));
+    };
+    let parameter = parameters.iter().find(|(known, _)| *known == name);
+    Ok(parameter.expect("the template has this name").1.to_owned())
 }
 
 /// The number of the chat in the path.
@@ -39,6 +38,16 @@ impl<S: Sync> FromRequestParts<S> for ChatNumber {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
         let [chat] = path_numbers(parts, [CHAT]).await?;
         Ok(Self(chat))
+    }
+}
+
+impl Describe for ChatNumber {
+    fn describe(route: &mut RouteDescription) {
+        describe_number(route, CHAT, "chat");
+        route.add_problems(&[ProblemType::NotYetStored]);
+        if route.is_safe {
+            route.add_problems(&[ProblemType::NeverStored]);
+        }
     }
 }
 
@@ -54,6 +63,18 @@ impl<S: Sync> FromRequestParts<S> for MessageNumbers {
     }
 }
 
+impl Describe for MessageNumbers {
+    fn describe(route: &mut RouteDescription) {
+        ChatNumber::describe(route);
+        describe_number(route, MESSAGE, "message");
+    }
+}
+
+fn describe_number(route: &mut RouteDescription, name: &str, object: &'static str) {
+    route.object = object;
+    route.add_path_parameter(name, &format!("The {object}."), Number::schema());
+}
+
 /// The user in the path.
 pub(crate) struct UserName(pub(crate) User);
 
@@ -61,10 +82,51 @@ impl<S: Sync> FromRequestParts<S> for UserName {
     type Rejection = HttpProblem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        let parameters = path_parameters(parts).await?;
-        User::parse(path_parameter(&parameters, USER))
+        User::parse(path_parameter(parts, USER).await?)
             .map(Self)
             .map_err(|invalid| HttpProblem::invalid_value(USER, invalid))
+    }
+}
+
+impl Describe for UserName {
+    fn describe(route: &mut RouteDescription) {
+        let schema = json!({ "type": "string", "minLength": 1, "maxLength": Name::MAX_CHARACTERS });
+        route.add_path_parameter(USER, "The user.", schema);
+    }
+}
+
+/// The id of the key in the path, as it was sent.
+pub(crate) struct SentKeyId(pub(crate) String);
+
+impl<S: Sync> FromRequestParts<S> for SentKeyId {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        path_parameter(parts, KEY).await.map(Self)
+    }
+}
+
+impl Describe for SentKeyId {
+    fn describe(route: &mut RouteDescription) {
+        let about = "The part of a key between `cs_` and the next `_`.";
+        route.add_path_parameter(KEY, about, String::schema());
+    }
+}
+
+/// The id of the webhook in the path, as it was sent.
+pub(crate) struct SentWebhookId(pub(crate) String);
+
+impl<S: Sync> FromRequestParts<S> for SentWebhookId {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        path_parameter(parts, WEBHOOK).await.map(Self)
+    }
+}
+
+impl Describe for SentWebhookId {
+    fn describe(route: &mut RouteDescription) {
+        route.add_path_parameter(WEBHOOK, "The webhook.", String::schema());
     }
 }
 
@@ -73,12 +135,14 @@ pub(super) async fn path_numbers<const N: usize>(
     parts: &mut Parts,
     names: [&str; N],
 ) -> Result<[Number; N], HttpProblem> {
-    let parameters = path_parameters(parts).await?;
-    let sent = names.map(|name| parse_path_number(path_parameter(&parameters, name)));
+    let mut sent = [None; N];
+    for (sent, name) in sent.iter_mut().zip(names) {
+        *sent = parse_path_number(&path_parameter(parts, name).await?);
+    }
     let invalid = names.iter().zip(sent).filter(|(_, sent)| sent.is_none());
     let errors: Vec<FieldError> = invalid
         .map(|(name, _)| {
-            let fix = "send a whole number from 1 to 9007199254740991";
+            let fix = format!("send a whole number from 1 to {}", Number::MAX);
             FieldError::new(name, InvalidValue::new("is not a number", fix))
         })
         .collect();

@@ -1,12 +1,10 @@
 //! The header `Prefer`, with which a client waits for a result.
 
-use axum::extract::FromRequestParts;
+use crate::description::{ANY_SUCCESS, RouteDescription};
 use axum::response::Response;
-use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use model::error::Result as ChatResult;
 use ops::MaybeStored;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,7 +17,9 @@ pub(crate) struct WaitPreference {
 }
 
 const PREFER: &str = "Prefer";
-pub(crate) const MAX_WAIT_S: u64 = 10;
+pub(super) const MAX_WAIT_S: u64 = 10;
+/// How the OpenAPI document says it.
+pub(crate) const WAIT: &str = "wait up to N (at most 10) seconds";
 
 impl WaitPreference {
     /// An invalid preference is ignored, as RFC 7240 requires.
@@ -43,6 +43,12 @@ impl WaitPreference {
             seconds: seconds.map(|seconds| seconds.min(MAX_WAIT_S)),
             received_at: Instant::now(),
         }
+    }
+
+    /// `effect` says what the preference does.
+    pub(crate) fn describe(route: &mut RouteDescription, effect: &str) {
+        route.add_header(PREFER, &format!("`wait=N`: {effect}."), None);
+        route.add_response_header("Preference-Applied", ANY_SUCCESS);
     }
 
     /// How much longer the response may be delayed. `None` if the client did not send the preference.
@@ -72,13 +78,5 @@ impl WaitPreference {
             response.headers_mut().insert("preference-applied", applied);
         }
         response
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for WaitPreference {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self::of(&parts.headers))
     }
 }

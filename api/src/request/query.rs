@@ -1,63 +1,78 @@
-//! Parses query strings. All errors are reported together, and unknown parameters are refused.
+//! Parses and describes query strings. `RequestQuery::read` names each parameter and its type once:
+//! it runs to parse a request, and to generate the parameters in the OpenAPI document.
+//!
+//! All errors are reported together, and unknown parameters are refused.
 
-use super::fields::parse_in_range;
+use super::fields::{parse_in_range, parse_time};
 use super::form;
+use crate::description::{Describe, RouteDescription};
 use crate::error::{HttpProblem, refuse_invalid, remove_or_use};
 use axum::extract::FromRequestParts;
 use http::request::Parts;
-use model::{InvalidValue, Number};
+use model::{Author, InvalidValue, Millis, Name, Number, User};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use std::convert::Infallible;
+use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 use wire::FieldError;
 
 /// Parameters whose only purpose is that no cache answers: jQuery adds `_=1700000000`, and Ext JS `_dc=1700000000`.
 const CACHE_BUSTERS: [&str; 2] = ["_", "_dc"];
 /// HTML forms send a field that was left empty as `limit=`. For these parameters that can only mean their default.
-pub(crate) const CAN_BE_EMPTY: [&str; 8] = [
+const CAN_BE_EMPTY: [&str; 8] = [
     "author", "limit", "order", "page", "per_page", "since", "sort", "until",
 ];
 
-pub(crate) struct Query {
+/// A type that can be read from the query string of a request.
+pub(crate) trait RequestQuery: Sized {
+    /// If a parameter is invalid, the request is refused and the returned value is not used.
+    fn read(query: &mut QueryString) -> Self;
+}
+
+impl RequestQuery for () {
+    fn read(_: &mut QueryString) {}
+}
+
+/// The parsed query string of a request.
+pub(crate) struct ParsedQuery<T>(pub(crate) T);
+
+/// For routes without query parameters: any parameter is refused, not ignored.
+pub(crate) type NoQuery = ParsedQuery<()>;
+
+impl<S: Sync, T: RequestQuery> FromRequestParts<S> for ParsedQuery<T> {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        let mut query = QueryString::parse(parts.uri.query().unwrap_or_default());
+        let parsed = T::read(&mut query);
+        query.finish(parts.method.is_safe()).map(|()| Self(parsed))
+    }
+}
+
+impl<T: RequestQuery> Describe for ParsedQuery<T> {
+    fn describe(route: &mut RouteDescription) {
+        let mut query = QueryString {
+            described: Some(Vec::new()),
+            ..QueryString::default()
+        };
+        T::read(&mut query);
+        route.query_parameters = query.described;
+    }
+}
+
+/// The parameters of a query string. They are removed one by one, and errors are collected.
+#[derive(Default)]
+pub(crate) struct QueryString {
     pairs: Vec<(String, String)>,
     errors: Vec<FieldError>,
     /// The names that were asked for.
     known: Vec<&'static str>,
+    /// The parameters in the OpenAPI document, while they are generated.
+    described: Option<Vec<Value>>,
 }
 
-impl<S: Sync> FromRequestParts<S> for Query {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self::parse(parts.uri.query().unwrap_or_default()))
-    }
-}
-
-/// For routes without query parameters: any parameter is refused, not ignored.
-pub(crate) struct NoQuery;
-
-impl<S: Sync> FromRequestParts<S> for NoQuery {
-    type Rejection = HttpProblem;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        match parts.uri.query() {
-            None | Some("") => Ok(Self),
-            Some(query) if parts.method.is_safe() => Query::parse(query).finish().map(|()| Self),
-            Some(query) => {
-                let fix = |_: &[&str]| "remove it; fields belong in the body".to_owned();
-                Query::parse(query).finish_with(fix).map(|()| Self)
-            }
-        }
-    }
-}
-
-impl Query {
+impl QueryString {
     pub(crate) fn parse(raw: &str) -> Self {
-        let mut query = Self {
-            pairs: Vec::new(),
-            errors: Vec::new(),
-            known: Vec::new(),
-        };
+        let mut query = Self::default();
         for pair in form::url_encoded(raw) {
             match pair {
                 Ok((name, _)) if CACHE_BUSTERS.contains(&&*name) => {}
@@ -86,7 +101,73 @@ impl Query {
         }
     }
 
-    pub(crate) fn take(&mut self, name: &'static str) -> Option<String> {
+    /// Returns an empty text if the parameter is missing or invalid.
+    pub(crate) fn required(&mut self, name: &'static str, about: &str, fix: &str) -> String {
+        self.describe(name, about, true, || json!({ "type": "string" }));
+        let value = self.take(name);
+        if value.is_none() && !self.errors.iter().any(|error| error.field == name) {
+            self.add_error(name, InvalidValue::new("is missing", fix));
+        }
+        value.unwrap_or_default()
+    }
+
+    /// Returns `None` if the parameter is missing or invalid.
+    pub(crate) fn optional<T: Parameter>(&mut self, name: &'static str, about: &str) -> Option<T> {
+        self.describe(name, about, false, T::schema);
+        let parsed = T::from_text(&self.take(name)?);
+        parsed.map_err(|invalid| self.add_error(name, invalid)).ok()
+    }
+
+    /// A whole number in `range`. Returns `None` if the parameter is missing or invalid.
+    pub(crate) fn number(
+        &mut self,
+        name: &'static str,
+        about: &str,
+        range: RangeInclusive<u64>,
+    ) -> Option<u64> {
+        let (min, max) = (range.start(), range.end());
+        let schema =
+            || json!({ "type": "integer", "format": "int64", "maximum": max, "minimum": min });
+        self.describe(name, about, false, schema);
+        let parsed = parse_in_range(&self.take(name)?, range);
+        parsed.map_err(|invalid| self.add_error(name, invalid)).ok()
+    }
+
+    /// The `limit` of a list.
+    pub(crate) fn limit(&mut self) -> u32 {
+        let limit = self.number("limit", "Default: 50.", 1..=200).unwrap_or(50);
+        u32::try_from(limit).expect("it is at most 200")
+    }
+
+    /// The `after` of a list inside one application or chat: a number, or 0 for the start.
+    pub(crate) fn after(&mut self, about: &str) -> Option<u64> {
+        self.number("after", about, 0..=Number::MAX.get())
+    }
+
+    /// The `page` and `per_page` of a list that ends after `max_depth` items.
+    pub(crate) fn page(&mut self, about: &str, max_depth: u64) -> (u64, u64) {
+        let page = self.number("page", about, 1..=max_depth).unwrap_or(1);
+        let per_page = self
+            .number("per_page", "Default: 20.", 1..=100)
+            .unwrap_or(20);
+        if page * per_page > max_depth {
+            let fix = format!("keep page times per_page within {max_depth}");
+            self.add_error("page", InvalidValue::new("is too deep", fix));
+        }
+        (page, per_page)
+    }
+
+    /// Reports a parameter that was sent although `after` excludes it.
+    pub(crate) fn refuse_with_after(&mut self, name: &str) {
+        let invalid = InvalidValue::new("is given together with after", "send one of the two");
+        self.add_error(name, invalid);
+    }
+
+    pub(crate) fn add_error(&mut self, name: &str, invalid: InvalidValue) {
+        self.errors.push(FieldError::new(name, invalid));
+    }
+
+    fn take(&mut self, name: &'static str) -> Option<String> {
         self.known.push(name);
         let at = self.pairs.iter().position(|(known, _)| known == name)?;
         let (_, value) = self.pairs.remove(at);
@@ -100,68 +181,71 @@ impl Query {
         Some(value)
     }
 
-    /// Returns an empty text if the parameter is missing or invalid; `finish` then fails.
-    pub(crate) fn required(&mut self, name: &'static str, fix: &str) -> String {
-        let value = self.take(name);
-        if value.is_none() && !self.errors.iter().any(|error| error.field == name) {
-            self.add_error(name, InvalidValue::new("is missing", fix));
+    /// While the parameters of the OpenAPI document are generated, adds this one.
+    fn describe(&mut self, name: &str, about: &str, required: bool, schema: impl Fn() -> Value) {
+        let Some(described) = &mut self.described else {
+            return;
+        };
+        let mut parameter = json!({
+            "name": name, "in": "query", "description": about, "required": required,
+            "schema": schema(),
+        });
+        if CAN_BE_EMPTY.contains(&name) {
+            parameter["allowEmptyValue"] = true.into();
         }
-        value.unwrap_or_default()
-    }
-
-    pub(crate) fn take_parsed<T>(
-        &mut self,
-        name: &'static str,
-        parse: impl FnOnce(&str) -> Result<T, InvalidValue>,
-    ) -> Option<T> {
-        let value = self.take(name)?;
-        parse(&value)
-            .map_err(|invalid| self.add_error(name, invalid))
-            .ok()
-    }
-
-    /// A whole number in `range`. Returns `None` if the parameter is missing or invalid.
-    pub(crate) fn number(&mut self, name: &'static str, range: RangeInclusive<u64>) -> Option<u64> {
-        self.take_parsed(name, |text| parse_in_range(text, range))
-    }
-
-    /// The `limit` of a list.
-    pub(crate) fn limit(&mut self) -> u32 {
-        let limit = self.number("limit", 1..=200).unwrap_or(50);
-        u32::try_from(limit).expect("it is at most 200")
-    }
-
-    /// The `after` of a list inside one application or chat: a number, or 0 for the start.
-    pub(crate) fn after(&mut self) -> Option<u64> {
-        self.number("after", 0..=Number::MAX.get())
-    }
-
-    /// The `page` and `per_page` of a list that ends after `max_depth` items.
-    pub(crate) fn page(&mut self, max_depth: u64) -> (u64, u64) {
-        let page = self.number("page", 1..=max_depth).unwrap_or(1);
-        let per_page = self.number("per_page", 1..=100).unwrap_or(20);
-        if page * per_page > max_depth {
-            let fix = format!("keep page times per_page within {max_depth}");
-            self.add_error("page", InvalidValue::new("is too deep", fix));
-        }
-        (page, per_page)
-    }
-
-    pub(crate) fn add_error(&mut self, name: &str, invalid: InvalidValue) {
-        self.errors.push(FieldError::new(name, invalid));
+        described.push(parameter);
     }
 
     /// Fails if any parameter was invalid, or if unknown parameters are left.
-    pub(crate) fn finish(self) -> Result<(), HttpProblem> {
-        self.finish_with(remove_or_use)
-    }
-
-    /// `fix` gets the known names, and says what to do with an unknown parameter.
-    fn finish_with(self, fix: impl FnOnce(&[&str]) -> String) -> Result<(), HttpProblem> {
+    fn finish(self, is_safe_method: bool) -> Result<(), HttpProblem> {
         let unknown = self.pairs.iter().map(|(name, _)| name);
         refuse_invalid(self.errors, unknown, "parameter of this route", || {
-            fix(&self.known)
+            if is_safe_method {
+                remove_or_use(&self.known)
+            } else {
+                "remove it; fields belong in the body".to_owned()
+            }
         })
+    }
+}
+
+/// A type that a parameter can have.
+pub(crate) trait Parameter: Sized {
+    fn from_text(text: &str) -> Result<Self, InvalidValue>;
+
+    /// Describes the texts that `from_text` accepts.
+    fn schema() -> Value {
+        json!({ "type": "string" })
+    }
+}
+
+impl Parameter for User {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        Self::parse(text)
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "string", "maxLength": Name::MAX_CHARACTERS, "minLength": 1 })
+    }
+}
+
+impl Parameter for Author {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        Self::parse(text)
+    }
+
+    fn schema() -> Value {
+        User::schema()
+    }
+}
+
+impl Parameter for Millis {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        parse_time(text)
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "string", "format": "date-time" })
     }
 }
 
@@ -181,29 +265,29 @@ mod tests {
 
     #[test]
     fn query_strings_are_decoded_as_browsers_encode_them() {
-        let mut query = Query::parse("query=a+b%20%F0%9F%98%80%2B&limit=7&empty=&bare");
+        let mut query = QueryString::parse("query=a+b%20%F0%9F%98%80%2B&limit=7&empty=&bare");
         assert_eq!(query.take("query").as_deref(), Some("a b \u{1F600}+"));
         assert_eq!(query.limit(), 7);
         assert_eq!(query.take("empty").as_deref(), Some(""));
         assert_eq!(query.take("bare").as_deref(), Some(""));
-        assert!(query.finish().is_ok());
+        assert!(query.finish(true).is_ok());
     }
 
     #[test]
     fn parameters_against_caches_and_empty_form_fields_are_ignored() {
-        let mut query = Query::parse("_=1700000000&_dc=7&_&limit=&sort=&author=&page=2.0");
-        assert_eq!((query.limit(), query.page(100)), (50, (2, 20)));
-        assert!(query.finish().is_ok());
+        let mut query = QueryString::parse("_=1700000000&_dc=7&_&limit=&sort=&author=&page=2.0");
+        assert_eq!((query.limit(), query.page("", 100)), (50, (2, 20)));
+        assert!(query.finish(true).is_ok());
         for ambiguous in ["t=1700000000", "query=", "after=", "page=1,5", "page=1.5"] {
-            let mut query = Query::parse(ambiguous);
-            query.page(100);
-            query.after();
-            assert!(query.finish().is_err(), "{ambiguous}");
+            let mut query = QueryString::parse(ambiguous);
+            query.page("", 100);
+            query.after("");
+            assert!(query.finish(true).is_err(), "{ambiguous}");
         }
     }
 
     fn decode(text: &str) -> Option<String> {
-        Query::parse(&format!("q={text}")).take("q")
+        QueryString::parse(&format!("q={text}")).take("q")
     }
 
     #[test]
@@ -214,10 +298,10 @@ mod tests {
 
     #[test]
     fn invalid_repeated_and_unknown_parameters_are_reported_together() {
-        let mut query = Query::parse("limit=0&after=1&after=2&colour=red&q=%FF");
+        let mut query = QueryString::parse("limit=0&after=1&after=2&colour=red&q=%FF");
         query.limit();
-        query.after();
-        let shown = format!("{:?}", query.finish().unwrap_err());
+        query.after("");
+        let shown = format!("{:?}", query.finish(true).unwrap_err());
         for field in ["limit", "after", "colour", "q"] {
             assert!(shown.contains(&format!("field: \"{field}\"")), "{shown}");
         }

@@ -1,34 +1,41 @@
-//! Routes outside of an application: lists across all applications, for administrators, and messages that name their
-//! application in the body.
+//! Lists across all applications, for administrators.
 
-use super::messages::{AcceptedOrMessage, created};
+use super::Route;
 use crate::error::HttpProblem;
-use crate::paths::BASE_PATH;
-use crate::request::auth::{Admin, authenticate_application, credential};
-use crate::request::body::ParsedBody;
-use crate::request::fields::{Fields, RequestBody};
-use crate::request::idempotency::Idempotency;
-use crate::request::prefer::WaitPreference;
-use crate::request::query::{NoQuery, Query};
-use crate::responses::list_response;
+use crate::request::auth::Admin;
+use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::ListResponse;
 use crate::state::ApiState;
-use axum::extract::{FromRequestParts, State};
-use axum::response::Response;
+use axum::extract::State;
 use http::Uri;
-use http::request::Parts;
 use model::{AppId, ChatKey, InvalidValue, MessageKey, Number};
-use ops::{Credential, NewMessage};
 use std::sync::Arc;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
-use wire::{AdminChat, AdminMessage, List};
+use wire::{AdminChat, AdminMessage, List, ProblemType};
 
 type AdminChatList = List<AdminChat, String>;
 type AdminMessageList = List<AdminMessage, String>;
-type AddressedMessageBody = ParsedBody<AddressedMessage>;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![routes!(list_chats), routes!(list_messages, create)]
+pub(super) fn routes() -> Vec<Route> {
+    let mut routes = routes!("administration": list_all_messages, list_all_chats);
+    // The document has these for every list of messages.
+    let problem_types = [ProblemType::NeverStored, ProblemType::NotYetStored];
+    routes[0].description.add_problems(&problem_types);
+    routes
+}
+
+/// The page of a list whose cursor is a `C`.
+struct CursorQuery<C> {
+    after: Option<C>,
+    limit: u32,
+}
+
+impl<C: Parameter> RequestQuery for CursorQuery<C> {
+    fn read(query: &mut QueryString) -> Self {
+        Self {
+            after: query.optional("after", "`next` of the previous page."),
+            limit: query.limit(),
+        }
+    }
 }
 
 /// List the chats of all applications.
@@ -37,25 +44,19 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 #[utoipa::path(
     get,
     path = "/chats",
-    tag = "administration",
-    operation_id = "list_all_chats",
-    params(
-        ("after" = Option<String>, Query, description = "`next` of the previous page."),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = AdminChatList)),
 )]
-async fn list_chats(
+async fn list_all_chats(
     State(api): State<Arc<ApiState>>,
     _: Admin,
     uri: Uri,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let (after, limit) = (query.take_parsed("after", parse_chat_cursor), query.limit());
-    query.finish()?;
+    ParsedQuery(CursorQuery { after, limit }): ParsedQuery<CursorQuery<ChatKey>>,
+) -> Result<ListResponse, HttpProblem> {
     let page = api.ops.all_chats(after, limit).await?;
     let next = page.next.map(chat_cursor);
-    Ok(list_response::<AdminChat, _>(&uri, limit, page.data, next))
+    Ok(ListResponse::of::<AdminChat, _>(
+        &uri, limit, page.data, next,
+    ))
 }
 
 /// List the messages of all applications.
@@ -64,107 +65,19 @@ async fn list_chats(
 #[utoipa::path(
     get,
     path = "/messages",
-    tag = "administration",
-    operation_id = "list_all_messages",
-    params(
-        ("after" = Option<String>, Query, description = "`next` of the previous page."),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = AdminMessageList)),
 )]
-async fn list_messages(
+async fn list_all_messages(
     State(api): State<Arc<ApiState>>,
     _: Admin,
     uri: Uri,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let (after, limit) = (
-        query.take_parsed("after", parse_message_cursor),
-        query.limit(),
-    );
-    query.finish()?;
+    ParsedQuery(CursorQuery { after, limit }): ParsedQuery<CursorQuery<MessageKey>>,
+) -> Result<ListResponse, HttpProblem> {
     let page = api.ops.all_messages(after, limit).await?;
     let next = page.next.map(message_cursor);
-    Ok(list_response::<AdminMessage, _>(
+    Ok(ListResponse::of::<AdminMessage, _>(
         &uri, limit, page.data, next,
     ))
-}
-
-struct AddressedMessage {
-    token: String,
-    chat: Number,
-    message: NewMessage,
-}
-
-impl RequestBody for AddressedMessage {
-    const NAME: &'static str = "AddressedMessageBody";
-    const ABOUT: &'static str = "A message together with its application and chat.";
-    const WRAPPERS: &'static [&'static str] = NewMessage::WRAPPERS;
-    const CAN_BE_FORM: bool = true;
-
-    fn read(fields: &mut Fields<'_>) -> Self {
-        Self {
-            token: fields.required("application_token").unwrap_or_default(),
-            chat: fields.required("chat_number").unwrap_or(Number::MAX),
-            message: NewMessage::read(fields),
-        }
-    }
-}
-
-/// Send a message to the chat named in the body.
-#[utoipa::path(
-    post,
-    path = "/messages",
-    tag = "messages",
-    operation_id = "create_addressed_message",
-    params(
-        ("Idempotency-Key" = Option<String>, Header, description = "A repeated request with the same key creates nothing."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until it is stored, and return it."),
-    ),
-    request_body = AddressedMessageBody,
-    responses((status = 201, description = "Accepted.", body = AcceptedOrMessage)),
-)]
-async fn create(
-    State(api): State<Arc<ApiState>>,
-    UnauthenticatedRequest(parts): UnauthenticatedRequest,
-    _: NoQuery,
-    Idempotency(key): Idempotency,
-    wait: WaitPreference,
-    ParsedBody(body): AddressedMessageBody,
-) -> Result<Response, HttpProblem> {
-    let AddressedMessage {
-        token,
-        chat,
-        message,
-    } = body;
-    let tenant = authenticate_application(&api, &parts, &token).await?;
-    let message = api
-        .ops
-        .create_message(tenant.id, chat, message, key, tenant.origin())
-        .await?;
-    let number = message.number;
-    let location = format!("{BASE_PATH}/applications/{token}/chats/{chat}/messages/{number}");
-    Ok(created(&api, tenant.id, chat, message, &location, wait).await)
-}
-
-/// A request that names its application in the body, so it is authenticated after the body is parsed. If keys are
-/// required, a request without any credential is refused before its body is read.
-struct UnauthenticatedRequest(Parts);
-
-impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
-    type Rejection = HttpProblem;
-
-    async fn from_request_parts(
-        parts: &mut Parts,
-        api: &Arc<ApiState>,
-    ) -> Result<Self, HttpProblem> {
-        match credential(&api.settings.auth, &parts.headers) {
-            Credential::Missing => Err(HttpProblem::unauthenticated()),
-            Credential::Open | Credential::Admin | Credential::Key(_) | Credential::IssuedBy(_) => {
-                Ok(Self(parts.clone()))
-            }
-        }
-    }
 }
 
 /// An `AppId` is written with 16 hexadecimal digits, a `Number` (53 bits) with 14.
@@ -179,14 +92,18 @@ fn message_cursor(key: MessageKey) -> String {
     format!("{}{:014x}", chat_cursor(key.chat), key.number.get())
 }
 
-fn parse_chat_cursor(text: &str) -> Result<ChatKey, InvalidValue> {
-    chat(text).ok_or_else(invalid_cursor)
+impl Parameter for ChatKey {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        chat(text).ok_or_else(invalid_cursor)
+    }
 }
 
-fn parse_message_cursor(text: &str) -> Result<MessageKey, InvalidValue> {
-    let parts = text.split_at_checked(APP_DIGITS + NUMBER_DIGITS);
-    let key = parts.and_then(|(first, last)| Some(chat(first)?.message(number(last)?)));
-    key.ok_or_else(invalid_cursor)
+impl Parameter for MessageKey {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        let parts = text.split_at_checked(APP_DIGITS + NUMBER_DIGITS);
+        let key = parts.and_then(|(first, last)| Some(chat(first)?.message(number(last)?)));
+        key.ok_or_else(invalid_cursor)
+    }
 }
 
 fn chat(text: &str) -> Option<ChatKey> {
@@ -224,9 +141,9 @@ mod tests {
     #[test]
     fn a_cursor_parses_to_its_position() {
         let chat = AppId::from_random(u64::MAX).chat(Number::MAX);
-        assert_eq!(parse_chat_cursor(&chat_cursor(chat)), Ok(chat));
+        assert_eq!(ChatKey::from_text(&chat_cursor(chat)), Ok(chat));
         let message = chat.message(Number::new(7).unwrap());
-        assert_eq!(parse_message_cursor(&message_cursor(message)), Ok(message));
+        assert_eq!(MessageKey::from_text(&message_cursor(message)), Ok(message));
     }
 
     #[test]
@@ -241,9 +158,9 @@ mod tests {
             &chat.replace('f', "+"),
             &"f".repeat(30),
         ] {
-            assert!(parse_chat_cursor(text).is_err(), "{text}");
+            assert!(ChatKey::from_text(text).is_err(), "{text}");
         }
-        assert!(parse_message_cursor(&chat).is_err());
+        assert!(MessageKey::from_text(&chat).is_err());
     }
 
     /// A cursor of each list.
@@ -257,10 +174,10 @@ mod tests {
         #[test]
         fn any_text_that_parses_is_the_cursor_of_its_position(text in mutated(cursors())) {
             let text = String::from_utf8_lossy(&text);
-            if let Ok(chat) = parse_chat_cursor(&text) {
+            if let Ok(chat) = ChatKey::from_text(&text) {
                 prop_assert_eq!(chat_cursor(chat), text.to_lowercase());
             }
-            if let Ok(message) = parse_message_cursor(&text) {
+            if let Ok(message) = MessageKey::from_text(&text) {
                 prop_assert_eq!(message_cursor(message), text.to_lowercase());
             }
         }

@@ -1,44 +1,39 @@
 //! Applications, their quotas and keys.
 
+use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::{Admin, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::Unconditional;
 use crate::request::fields::{Fields, RequestBody};
-use crate::request::idempotency::{AlreadyIdempotent, Idempotency, NotReplayable};
-use crate::request::path::{KEY, path_parameter};
-use crate::request::query::{NoQuery, Query};
-use crate::responses::{json, set_location, set_next_link};
+use crate::request::idempotency::{AlreadyIdempotent, GlobalIdempotency, NotReplayable};
+use crate::request::path::SentKeyId;
+use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::{ListResponse, json, set_location};
 use crate::state::ApiState;
-use axum::extract::{RawPathParams, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, Uri};
 use model::{Access, InvalidValue, Millis, Name, Quota, Token};
 use ports::ApplicationsStart;
 use secrecy::ExposeSecret;
 use std::sync::Arc;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, List, PageMeta,
     ProcessingStatus,
 };
 
 type KeyList = List<Key>;
-type ApplicationBody = ParsedBody<NewApplication>;
-type KeyBody = ParsedBody<NewKey>;
-type QuotaBody = ParsedBody<Quota>;
 
 const MAX_DEPTH: u64 = 100_000;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![
-        routes!(list, create),
-        routes!(show, rename, delete),
-        routes!(set_quota),
-        routes!(list_keys, rotate_key),
-        routes!(revoke_key),
-    ]
+pub(super) fn routes() -> Vec<Route> {
+    let mut routes = routes!("applications":
+        list_applications, create_application, show_application, rename_application,
+        delete_application, set_quota
+    );
+    routes.extend(routes!("keys": list_keys, rotate_key, revoke_key));
+    routes
 }
 
 struct NewApplication {
@@ -95,25 +90,54 @@ impl RequestBody for NewKey {
     }
 }
 
+struct ApplicationsQuery {
+    start: ApplicationsStart,
+    page: u64,
+    per_page: u64,
+}
+
+impl RequestQuery for ApplicationsQuery {
+    fn read(query: &mut QueryString) -> Self {
+        let about = "`next` of the previous page; cannot be combined with page.";
+        let after = query.optional("after", about);
+        if after.is_some() && query.has("page") {
+            query.refuse_with_after("page");
+        }
+        let about = "Starts at 1; page times per_page is at most 100000. After a deletion, the \
+            next page can skip an application; with after, none is skipped.";
+        let (page, per_page) = query.page(about, MAX_DEPTH);
+        let offset = ApplicationsStart::Offset((page - 1) * per_page);
+        Self {
+            start: after.map_or(offset, ApplicationsStart::After),
+            page,
+            per_page,
+        }
+    }
+}
+
+impl Parameter for Token {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        let fix = "send 'next' of the previous page, or leave it out";
+        Self::parse(text)
+            .ok_or_else(|| InvalidValue::new("is not the token of an application", fix))
+    }
+}
+
 /// Create an application.
 ///
 /// Its key is shown only in this response. Needs the admin key.
 #[utoipa::path(
     post,
     path = "/applications",
-    tag = "applications",
-    operation_id = "create_application",
-    params(("Idempotency-Key" = Option<String>, Header, description = "Unique across applications.")),
-    request_body = ApplicationBody,
     responses((status = 201, description = "Created.", body = ApplicationWithKey)),
 )]
-async fn create(
+async fn create_application(
     State(api): State<Arc<ApiState>>,
     _: Admin,
     _: NoQuery,
     uri: Uri,
-    Idempotency(key): Idempotency,
-    ParsedBody(new): ApplicationBody,
+    GlobalIdempotency(key): GlobalIdempotency,
+    ParsedBody(new): ParsedBody<NewApplication>,
 ) -> Result<Response, HttpProblem> {
     let created = api.ops.create_application(new.name, key).await?;
     let location = format!("{}/{}", uri.path(), created.application.token.as_str());
@@ -132,45 +156,17 @@ async fn create(
 #[utoipa::path(
     get,
     path = "/applications",
-    tag = "applications",
-    operation_id = "list_applications",
-    params(
-        ("after" = Option<String>, Query, description = "`next` of the previous page; cannot be combined with page."),
-        (
-            "page" = Option<u64>, Query,
-            description = "Starts at 1; page times per_page is at most 100000. \
-                After a deletion, the next page can skip an application; with after, none is skipped.",
-            minimum = 1, maximum = 100_000
-        ),
-        ("per_page" = Option<u64>, Query, description = "Default: 20.", minimum = 1, maximum = 100),
-    ),
     responses((status = 200, description = "A page.", body = ApplicationList)),
 )]
-async fn list(
+async fn list_applications(
     State(api): State<Arc<ApiState>>,
     _: Admin,
     uri: Uri,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let after = query.take_parsed("after", |text| {
-        let fix = "send 'next' of the previous page, or leave it out";
-        Token::parse(text)
-            .ok_or_else(|| InvalidValue::new("is not the token of an application", fix))
-    });
-    if after.is_some() && query.has("page") {
-        query.add_error(
-            "page",
-            InvalidValue::new("is given together with after", "send one of the two"),
-        );
-    }
-    let (page, per_page) = query.page(MAX_DEPTH);
-    query.finish()?;
+    ParsedQuery(query): ParsedQuery<ApplicationsQuery>,
+) -> Result<ListResponse, HttpProblem> {
+    let (page, per_page) = (query.page, query.per_page);
     let limit = u32::try_from(per_page).expect("per_page is at most 100");
-    let start = after.map_or(
-        ApplicationsStart::Offset((page - 1) * per_page),
-        ApplicationsStart::After,
-    );
-    let (applications, total) = api.ops.applications(start, limit).await?;
+    let (applications, total) = api.ops.applications(query.start, limit).await?;
     let meta = PageMeta {
         page,
         per_page,
@@ -184,11 +180,10 @@ async fn list(
         meta,
         next,
     };
-    let mut response = json(StatusCode::OK, &list);
+    let mut response = ListResponse::new(&list);
     if let Some(next) = &list.next {
-        set_next_link(
-            &mut response,
-            uri.path(),
+        response.link_next(
+            &uri,
             &[("after", next), ("per_page", &per_page.to_string())],
         );
     }
@@ -199,11 +194,9 @@ async fn list(
 #[utoipa::path(
     get,
     path = "/applications/{token}",
-    tag = "applications",
-    operation_id = "show_application",
     responses((status = 200, description = "The application.", body = Application)),
 )]
-async fn show(
+async fn show_application(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
@@ -218,12 +211,9 @@ async fn show(
 #[utoipa::path(
     method(patch, put),
     path = "/applications/{token}",
-    tag = "applications",
-    operation_id = "rename_application",
-    request_body = ApplicationBody,
     responses((status = 200, description = "Renamed.", body = Application)),
 )]
-async fn rename(
+async fn rename_application(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
@@ -244,9 +234,6 @@ async fn rename(
 #[utoipa::path(
     put,
     path = "/applications/{token}/quota",
-    tag = "applications",
-    operation_id = "set_quota",
-    request_body = QuotaBody,
     responses((status = 200, description = "The application with its new quota.", body = Application)),
 )]
 async fn set_quota(
@@ -256,7 +243,7 @@ async fn set_quota(
     _: NoQuery,
     _: AlreadyIdempotent,
     _: Unconditional,
-    ParsedBody(quota): QuotaBody,
+    ParsedBody(quota): ParsedBody<Quota>,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.set_quota(tenant.id, quota).await?;
     Ok(json(StatusCode::OK, &Application::from(application)))
@@ -268,11 +255,9 @@ async fn set_quota(
 #[utoipa::path(
     delete,
     path = "/applications/{token}",
-    tag = "applications",
-    operation_id = "delete_application",
     responses((status = 202, description = "Deleted; cleanup follows.", body = DeletedApplication)),
 )]
-async fn delete(
+async fn delete_application(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
@@ -294,9 +279,6 @@ async fn delete(
 #[utoipa::path(
     post,
     path = "/applications/{token}/keys",
-    tag = "keys",
-    operation_id = "rotate_key",
-    request_body = Option<KeyBody>,
     responses((status = 201, description = "The application with its new key.", body = ApplicationWithKey)),
 )]
 async fn rotate_key(
@@ -304,7 +286,7 @@ async fn rotate_key(
     tenant: TenantRequest,
     _: NoQuery,
     _: NotReplayable,
-    ParsedBody(new): KeyBody,
+    ParsedBody(new): ParsedBody<NewKey>,
 ) -> Result<Response, HttpProblem> {
     let access = new.access.unwrap_or(Access::Write);
     let (application, key, secret) = api
@@ -325,21 +307,19 @@ async fn rotate_key(
 #[utoipa::path(
     get,
     path = "/applications/{token}/keys",
-    tag = "keys",
-    operation_id = "list_keys",
     responses((status = 200, description = "Active keys, and those that expired or were revoked in the last 30 days.", body = KeyList)),
 )]
 async fn list_keys(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
-) -> Result<Response, HttpProblem> {
+) -> Result<ListResponse, HttpProblem> {
     let keys = api.ops.keys(tenant.id).await?.into_iter().map(Key::from);
     let list = KeyList {
         data: keys.collect(),
         next: None,
     };
-    Ok(json(StatusCode::OK, &list))
+    Ok(ListResponse::new(&list))
 }
 
 /// Revoke a key.
@@ -348,18 +328,15 @@ async fn list_keys(
 #[utoipa::path(
     delete,
     path = "/applications/{token}/keys/{key_id}",
-    tag = "keys",
-    operation_id = "revoke_key",
     responses((status = 204, description = "Revoked.")),
 )]
 async fn revoke_key(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentKeyId(id): SentKeyId,
     _: NoQuery,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, KEY);
-    api.ops.revoke_key(tenant.id, id).await?;
+    api.ops.revoke_key(tenant.id, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -1,15 +1,15 @@
 //! Chats of an application, and their gaps.
 
+use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
-use crate::request::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
+use crate::request::conditions::EntityTag;
 use crate::request::fields::{Fields, RequestBody};
-use crate::request::idempotency::Idempotency;
+use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
 use crate::request::path::ChatNumber;
-use crate::request::prefer::WaitPreference;
-use crate::request::query::{NoQuery, Query};
-use crate::responses::{deleted, json, list_response, not_yet_stored, result_or_accepted};
+use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::{ListResponse, deleted, json, not_yet_stored, result_or_accepted};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
@@ -17,21 +17,13 @@ use http::StatusCode;
 use ops::{ChatEdit, MaybeStored, NewChat};
 use std::sync::Arc;
 use utoipa::ToSchema;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{Accepted, Chat, Gap, List, NotYetStored};
 
 type ChatList = List<Chat>;
 type GapList = List<Gap>;
-type ChatBody = ParsedBody<NewChat>;
-type ChatEditBody = ParsedBody<ChatEdit>;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![
-        routes!(list, create),
-        routes!(show, edit, delete),
-        routes!(gaps),
-    ]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("chats": list_chats, create_chat, show_chat, edit_chat, delete_chat, list_gaps)
 }
 
 impl RequestBody for NewChat {
@@ -64,6 +56,21 @@ impl RequestBody for ChatEdit {
     }
 }
 
+/// The page of a list of chats or gaps.
+struct NumbersQuery {
+    after: u64,
+    limit: u32,
+}
+
+impl RequestQuery for NumbersQuery {
+    fn read(query: &mut QueryString) -> Self {
+        Self {
+            after: query.after("Only numbers above this one.").unwrap_or(0),
+            limit: query.limit(),
+        }
+    }
+}
+
 /// What was accepted, or with `Prefer: wait` the stored chat.
 #[derive(ToSchema)]
 #[serde(untagged)]
@@ -82,22 +89,14 @@ enum AcceptedOrChat {
 #[utoipa::path(
     post,
     path = "/applications/{token}/chats",
-    tag = "chats",
-    operation_id = "create_chat",
-    params(
-        ("Idempotency-Key" = Option<String>, Header, description = "A repeated request with the same key creates nothing."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until it is stored, and return it."),
-    ),
-    request_body = Option<ChatBody>,
     responses((status = 201, description = "Accepted.", body = AcceptedOrChat)),
 )]
-async fn create(
+async fn create_chat(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
-    Idempotency(key): Idempotency,
-    wait: WaitPreference,
-    ParsedBody(new): ChatBody,
+    CreateHeaders(key, wait): CreateHeaders,
+    ParsedBody(new): ParsedBody<NewChat>,
 ) -> Result<Response, HttpProblem> {
     let chat = api
         .ops
@@ -121,23 +120,15 @@ fn shown(status: StatusCode, chat: model::Chat) -> Response {
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats",
-    tag = "chats",
-    operation_id = "list_chats",
-    params(
-        ("after" = Option<u64>, Query, description = "Only numbers above this one.", minimum = 0, maximum = 9_007_199_254_740_991_u64),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = ChatList)),
 )]
-async fn list(
+async fn list_chats(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let (after, limit) = (query.after().unwrap_or(0), query.limit());
-    query.finish()?;
+    ParsedQuery(NumbersQuery { after, limit }): ParsedQuery<NumbersQuery>,
+) -> Result<ListResponse, HttpProblem> {
     let page = api.ops.chats(tenant.id, after, limit).await?;
-    Ok(list_response::<Chat, _>(
+    Ok(ListResponse::of::<Chat, _>(
         &tenant.uri,
         limit,
         page.data,
@@ -149,30 +140,21 @@ async fn list(
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}",
-    tag = "chats",
-    operation_id = "show_chat",
-    security(("user_token" = [])),
-    params(
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until it is stored."),
-        ("If-None-Match" = Option<String>, Header, description = "The ETag of an earlier response."),
-    ),
     responses(
         (status = 200, description = "The chat.", body = Chat),
         (status = 304, description = "The chat still has the state of If-None-Match."),
         (status = 202, description = "Accepted but not stored yet.", body = NotYetStored),
     ),
 )]
-async fn show(
+async fn show_chat(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
-    wait: WaitPreference,
-    known: IfNoneMatch,
+    ReadHeaders(wait, known): ReadHeaders,
 ) -> Result<Response, HttpProblem> {
     let max_wait = wait.time_left().unwrap_or_default();
-    let read = api.ops.chat_when_stored(tenant.id, chat, max_wait);
-    let response = match read.await? {
+    let response = match api.ops.chat_when_stored(tenant.id, chat, max_wait).await? {
         MaybeStored::Stored(chat) => {
             let tag = EntityTag::from(&chat);
             known.respond(&tag, || json(StatusCode::OK, &Chat::from(chat)))
@@ -188,26 +170,17 @@ async fn show(
 #[utoipa::path(
     method(patch, put),
     path = "/applications/{token}/chats/{chat_number}",
-    tag = "chats",
-    operation_id = "edit_chat",
-    params(
-        ("Idempotency-Key" = Option<String>, Header, description = "A repeated request with the same key changes nothing."),
-        ("If-Match" = Option<String>, Header, description = "The ETag of an earlier response: the change is made only if the chat is still the same."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until the change is made, and return the chat."),
-    ),
-    request_body = ChatEditBody,
     responses(
         (status = 200, description = "The changed chat.", body = Chat),
         (status = 202, description = "Accepted.", body = Accepted),
     ),
 )]
-async fn edit(
+async fn edit_chat(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
-    Idempotency(key): Idempotency,
-    headers: ChangeHeaders,
+    EditHeaders(key, headers): EditHeaders,
     EditBody(edit): EditBody<ChatEdit>,
 ) -> Result<Response, HttpProblem> {
     let (wait, path) = (headers.wait, tenant.uri.path());
@@ -230,23 +203,17 @@ async fn edit(
 #[utoipa::path(
     delete,
     path = "/applications/{token}/chats/{chat_number}",
-    tag = "chats",
-    operation_id = "delete_chat",
-    params(
-        ("If-Match" = Option<String>, Header, description = "The ETag of an earlier response: the change is made only if the chat is still the same."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until the chat is deleted."),
-    ),
     responses(
         (status = 202, description = "Accepted.", body = Accepted),
         (status = 204, description = "Deleted."),
     ),
 )]
-async fn delete(
+async fn delete_chat(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
-    headers: ChangeHeaders,
+    DeleteHeaders(headers): DeleteHeaders,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let wait = headers.wait;
@@ -259,25 +226,16 @@ async fn delete(
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/gaps",
-    tag = "chats",
-    operation_id = "list_gaps",
-    security(("user_token" = [])),
-    params(
-        ("after" = Option<u64>, Query, description = "Only numbers above this one.", minimum = 0, maximum = 9_007_199_254_740_991_u64),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = GapList)),
 )]
-async fn gaps(
+async fn list_gaps(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let (after, limit) = (query.after().unwrap_or(0), query.limit());
-    query.finish()?;
+    ParsedQuery(NumbersQuery { after, limit }): ParsedQuery<NumbersQuery>,
+) -> Result<ListResponse, HttpProblem> {
     let page = api.ops.gaps(tenant.id, chat, after, limit).await?;
-    Ok(list_response::<Gap, _>(
+    Ok(ListResponse::of::<Gap, _>(
         &tenant.uri,
         limit,
         page.data,

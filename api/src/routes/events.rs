@@ -1,19 +1,22 @@
 //! Changes of an application as they happen: a stream of server-sent events
 //! (<https://html.spec.whatwg.org/multipage/server-sent-events.html>), or page by page, where a proxy buffers streams.
 
+use super::Route;
+use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::request::auth::{CallerRequest, TenantRequest, verify};
 use crate::request::long_request::LongRequest;
-use crate::request::prefer::WaitPreference;
-use crate::request::query::Query;
+use crate::request::prefer::{WAIT, WaitPreference};
+use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::json;
 use crate::state::ApiState;
 use crate::streams::StreamPermit;
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::stream;
+use http::request::Parts;
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use model::error::Error;
 use model::{EventId, InvalidValue, Signal};
@@ -23,8 +26,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, Interval, interval_at, timeout};
 use tokio_util::sync::CancellationToken;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{Event, EventPage, signal_event};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
@@ -33,8 +34,8 @@ const HEARTBEAT: Duration = Duration::from_secs(25);
 /// After its key was revoked or its token has expired, a client gets events for at most this long.
 const AUTHENTICATED_FOR: Duration = Duration::from_secs(5);
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![routes!(follow)]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("events": follow_events)
 }
 
 /// Follow the changes of an application.
@@ -44,40 +45,25 @@ pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
 #[utoipa::path(
     get,
     path = "/applications/{token}/events",
-    tag = "events",
-    operation_id = "follow_events",
-    security(("user_token" = [])),
-    params(
-        ("after" = Option<String>, Query, description = "The id of the last event that is known, to get those that follow. Without it: those from now on."),
-        ("Last-Event-ID" = Option<String>, Header, description = "Like `after`, which it replaces."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: if there is no event, wait up to N (at most 10) seconds for one."),
-    ),
     responses((status = 200, description = "The events, or a stream of them.", body = EventPage)),
 )]
-async fn follow(
+async fn follow_events(
     State(api): State<Arc<ApiState>>,
     CallerRequest(tenant): CallerRequest,
-    mut query: Query,
-    wait: WaitPreference,
-    headers: HeaderMap,
+    ParsedQuery(EventsQuery { after }): ParsedQuery<EventsQuery>,
+    headers: EventHeaders,
     request: LongRequest,
 ) -> Result<Response, HttpProblem> {
-    let after = query.take_parsed("after", parse_id);
-    query.finish()?;
-    let after = last_event_id(&headers)?.or(after);
+    let after = headers.last_event_id.or(after);
     let user = tenant.user.clone();
     let listener = api.ops.listen(tenant.id, user, after).await?;
-    if !accepts_stream(&headers) {
-        return page(&api, &tenant, listener, after, wait, &request).await;
+    if !headers.accepts_stream {
+        return page(&api, &tenant, listener, after, headers.wait, &request).await;
     }
     let permit = request.acquire_stream_permit(&api, &tenant)?;
-    let mut credentials = HeaderMap::new();
-    if let Some(key) = headers.get(header::AUTHORIZATION) {
-        credentials.insert(header::AUTHORIZATION, key.clone());
-    }
     let events = EventStream {
         token: tenant.token,
-        credentials,
+        credentials: headers.credentials,
         authenticated_at: Instant::now(),
         heartbeats: interval_at(Instant::now() + HEARTBEAT, HEARTBEAT),
         shutdown: request.shutdown(),
@@ -88,13 +74,55 @@ async fn follow(
     Ok(events.into_response())
 }
 
-fn parse_id(text: &str) -> Result<EventId, InvalidValue> {
-    EventId::parse(text).ok_or_else(|| {
-        InvalidValue::new(
-            "is not the id of an event",
-            "send the id of the last event that you received, or leave it out",
-        )
-    })
+struct EventsQuery {
+    after: Option<EventId>,
+}
+
+impl RequestQuery for EventsQuery {
+    fn read(query: &mut QueryString) -> Self {
+        let about = "The id of the last event that is known, to get those that follow. \
+            Without it: those from now on.";
+        Self {
+            after: query.optional("after", about),
+        }
+    }
+}
+
+impl Parameter for EventId {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        let fix = "send the id of the last event that you received, or leave it out";
+        Self::parse(text).ok_or_else(|| InvalidValue::new("is not the id of an event", fix))
+    }
+}
+
+struct EventHeaders {
+    last_event_id: Option<EventId>,
+    wait: WaitPreference,
+    accepts_stream: bool,
+    /// Only the header `Authorization`.
+    credentials: HeaderMap,
+}
+
+impl<S: Sync> FromRequestParts<S> for EventHeaders {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        let key = parts.headers.get(header::AUTHORIZATION).cloned();
+        Ok(Self {
+            last_event_id: last_event_id(&parts.headers)?,
+            wait: WaitPreference::of(&parts.headers),
+            accepts_stream: accepts_stream(&parts.headers),
+            credentials: HeaderMap::from_iter(key.map(|key| (header::AUTHORIZATION, key))),
+        })
+    }
+}
+
+impl Describe for EventHeaders {
+    fn describe(route: &mut RouteDescription) {
+        route.add_header(LAST_EVENT_ID, "Like `after`, which it replaces.", None);
+        WaitPreference::describe(route, &format!("if there is no event, {WAIT} for one"));
+        route.stream_schema = Some("StreamEvent");
+    }
 }
 
 /// The header with which browsers continue a stream. Empty means that they have received no id.
@@ -102,7 +130,7 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<EventId>, HttpProblem> {
     let Some(value) = headers.get(LAST_EVENT_ID).filter(|value| !value.is_empty()) else {
         return Ok(None);
     };
-    parse_id(value.to_str().unwrap_or_default())
+    EventId::from_text(value.to_str().unwrap_or_default())
         .map(Some)
         .map_err(|invalid| HttpProblem::invalid_value(LAST_EVENT_ID, invalid))
 }

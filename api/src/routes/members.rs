@@ -1,13 +1,14 @@
 //! Users: their tokens, and the chats of which they are members.
 
+use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Field, Fields, RequestBody, whole_number};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
-use crate::request::query::{NoQuery, Query};
-use crate::responses::{self, list_response};
+use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::{self, ListResponse};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -16,15 +17,12 @@ use model::{InvalidValue, User, clock};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{List, Member, UserToken};
 
 type MemberList = List<Member, String>;
-type TokenBody = ParsedBody<NewToken>;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![routes!(issue_token), routes!(list), routes!(add, remove)]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("users": issue_token, list_members, add_member, remove_member)
 }
 
 struct NewToken {
@@ -66,6 +64,20 @@ impl RequestBody for NewToken {
     }
 }
 
+struct MembersQuery {
+    after: Option<User>,
+    limit: u32,
+}
+
+impl RequestQuery for MembersQuery {
+    fn read(query: &mut QueryString) -> Self {
+        Self {
+            after: query.optional("after", "Only names after this one."),
+            limit: query.limit(),
+        }
+    }
+}
+
 /// Create a token for a user.
 ///
 /// The user sends it like a key. It gives access to the chats of which the user is a member, and stays valid until it
@@ -73,9 +85,6 @@ impl RequestBody for NewToken {
 #[utoipa::path(
     post,
     path = "/applications/{token}/tokens",
-    tag = "users",
-    operation_id = "issue_token",
-    request_body = TokenBody,
     responses((status = 200, description = "The token. It is not stored.", body = UserToken)),
 )]
 async fn issue_token(
@@ -83,7 +92,7 @@ async fn issue_token(
     tenant: TenantRequest,
     _: NoQuery,
     _: AlreadyIdempotent,
-    ParsedBody(new): TokenBody,
+    ParsedBody(new): ParsedBody<NewToken>,
 ) -> Result<Response, HttpProblem> {
     let NewToken { user, lifetime } = new;
     let expires_at = clock::now().plus(lifetime.0 * 1_000);
@@ -100,29 +109,20 @@ async fn issue_token(
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/members",
-    tag = "users",
-    operation_id = "list_members",
-    params(
-        ("after" = Option<String>, Query, description = "Only names after this one.", min_length = 1, max_length = 200),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = MemberList)),
 )]
-async fn list(
+async fn list_members(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     ChatNumber(chat): ChatNumber,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    let (after, limit) = (
-        query.take_parsed("after", |text| User::parse(text)),
-        query.limit(),
-    );
-    query.finish()?;
-    let page = api.ops.members(tenant.id, chat, after.as_ref(), limit);
-    let page = page.await?;
+    ParsedQuery(MembersQuery { after, limit }): ParsedQuery<MembersQuery>,
+) -> Result<ListResponse, HttpProblem> {
+    let page = api
+        .ops
+        .members(tenant.id, chat, after.as_ref(), limit)
+        .await?;
     let next = page.next.map(String::from);
-    Ok(list_response::<Member, _>(
+    Ok(ListResponse::of::<Member, _>(
         &tenant.uri,
         limit,
         page.data,
@@ -136,11 +136,9 @@ async fn list(
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",
-    tag = "users",
-    operation_id = "add_member",
     responses((status = 204, description = "The user is a member.")),
 )]
-async fn add(
+async fn add_member(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     ChatNumber(chat): ChatNumber,
@@ -159,11 +157,9 @@ async fn add(
 #[utoipa::path(
     delete,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",
-    tag = "users",
-    operation_id = "remove_member",
     responses((status = 204, description = "The user is not a member.")),
 )]
-async fn remove(
+async fn remove_member(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     ChatNumber(chat): ChatNumber,

@@ -1,38 +1,35 @@
 //! Messages of a chat.
 
+use super::Route;
 use super::search;
 use crate::error::HttpProblem;
-use crate::request::auth::{ChatRequest, TenantRequest};
+use crate::paths::BASE_PATH;
+use crate::request::auth::{ChatRequest, TenantRequest, UnauthenticatedRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
-use crate::request::conditions::{ChangeHeaders, EntityTag, IfNoneMatch};
+use crate::request::conditions::EntityTag;
 use crate::request::fields::{Fields, RequestBody};
-use crate::request::idempotency::Idempotency;
+use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
 use crate::request::path::{ChatNumber, MessageNumbers};
 use crate::request::prefer::WaitPreference;
-use crate::request::query::{NoQuery, Query};
-use crate::responses::{deleted, json, not_yet_stored, result_or_accepted, set_next_link};
+use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::{ListResponse, deleted, json, not_yet_stored, result_or_accepted};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use model::{Content, InvalidValue, Number, TenantId};
-use ops::{MaybeStored, MessageEdit, NewMessage};
+use ops::{MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa::ToSchema;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{Accepted, Message, MessageList, MessageStatus, NotYetStored, ProblemType, Status};
 
-type MessageBody = ParsedBody<NewMessage>;
-type MessageEditBody = ParsedBody<MessageEdit>;
-
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![
-        routes!(list, create),
-        routes!(show, edit, delete),
-        routes!(status),
-    ]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("messages":
+        list_messages, create_message, create_addressed_message, show_message, edit_message,
+        delete_message, show_message_status
+    )
 }
 
 impl RequestBody for NewMessage {
@@ -62,6 +59,27 @@ impl RequestBody for NewMessage {
     }
 }
 
+struct AddressedMessage {
+    token: String,
+    chat: Number,
+    message: NewMessage,
+}
+
+impl RequestBody for AddressedMessage {
+    const NAME: &'static str = "AddressedMessageBody";
+    const ABOUT: &'static str = "A message together with its application and chat.";
+    const WRAPPERS: &'static [&'static str] = NewMessage::WRAPPERS;
+    const CAN_BE_FORM: bool = true;
+
+    fn read(fields: &mut Fields<'_>) -> Self {
+        Self {
+            token: fields.required("application_token").unwrap_or_default(),
+            chat: fields.required("chat_number").unwrap_or(Number::MAX),
+            message: NewMessage::read(fields),
+        }
+    }
+}
+
 impl RequestBody for MessageEdit {
     const NAME: &'static str = "MessageEditBody";
     const ABOUT: &'static str =
@@ -87,6 +105,55 @@ fn accept_aliases_of_content(fields: &mut Fields<'_>) {
     }
 }
 
+enum MessagesQuery {
+    List {
+        window: Window,
+        limit: u32,
+    },
+    /// An alias of `../messages/search`.
+    Search(SearchInput),
+}
+
+impl RequestQuery for MessagesQuery {
+    fn read(query: &mut QueryString) -> Self {
+        if query.has("query") || query.has("q") {
+            return Self::Search(SearchInput::read(query));
+        }
+        let about = "The next numbers above this one; cannot be combined with before.";
+        let after = query.after(about);
+        let about = "The nearest numbers below this one; cannot be combined with after.";
+        let before = query.number("before", about, 1..=Number::MAX.get());
+        if after.is_some() && before.is_some() {
+            query.refuse_with_after("before");
+        }
+        let order = query.optional("order", "`newest` starts at the end of the chat.");
+        if after.is_some() && order.is_some() {
+            query.refuse_with_after("order");
+        }
+        let end = order.map(|Newest| Number::MAX);
+        let window = match before.and_then(Number::new).or(end) {
+            Some(before) => Window::Before(before),
+            None => Window::After(after.unwrap_or(0)),
+        };
+        let limit = query.limit();
+        Self::List { window, limit }
+    }
+}
+
+/// The only value of `order`.
+struct Newest;
+
+impl Parameter for Newest {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        let invalid = || InvalidValue::new("is not an order", "send 'newest', or leave it out");
+        (text == "newest").then_some(Self).ok_or_else(invalid)
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "string", "enum": ["newest"] })
+    }
+}
+
 /// What was accepted, or with `Prefer: wait` the stored message.
 #[derive(ToSchema)]
 #[serde(untagged)]
@@ -94,7 +161,7 @@ fn accept_aliases_of_content(fields: &mut Fields<'_>) {
     dead_code,
     reason = "only its schema is used: each variant is serialized by its own function"
 )]
-pub(crate) enum AcceptedOrMessage {
+enum AcceptedOrMessage {
     Accepted(Accepted),
     Message(Message),
 }
@@ -106,24 +173,15 @@ pub(crate) enum AcceptedOrMessage {
 #[utoipa::path(
     post,
     path = "/applications/{token}/chats/{chat_number}/messages",
-    tag = "messages",
-    operation_id = "create_message",
-    security(("user_token" = [])),
-    params(
-        ("Idempotency-Key" = Option<String>, Header, description = "A repeated request with the same key creates nothing."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until it is stored, and return it."),
-    ),
-    request_body = MessageBody,
     responses((status = 201, description = "Accepted.", body = AcceptedOrMessage)),
 )]
-async fn create(
+async fn create_message(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
-    Idempotency(key): Idempotency,
-    wait: WaitPreference,
-    ParsedBody(mut message): MessageBody,
+    CreateHeaders(key, wait): CreateHeaders,
+    ParsedBody(mut message): ParsedBody<NewMessage>,
 ) -> Result<Response, HttpProblem> {
     if let Some(user) = &tenant.user {
         message = message.by_user(user)?;
@@ -137,8 +195,36 @@ async fn create(
     Ok(created(&api, tenant.id, chat, message, &location, wait).await)
 }
 
+/// Send a message to the chat named in the body.
+#[utoipa::path(
+    post,
+    path = "/messages",
+    responses((status = 201, description = "Accepted.", body = AcceptedOrMessage)),
+)]
+async fn create_addressed_message(
+    State(api): State<Arc<ApiState>>,
+    request: UnauthenticatedRequest,
+    _: NoQuery,
+    CreateHeaders(key, wait): CreateHeaders,
+    ParsedBody(body): ParsedBody<AddressedMessage>,
+) -> Result<Response, HttpProblem> {
+    let AddressedMessage {
+        token,
+        chat,
+        message,
+    } = body;
+    let tenant = request.authenticate(&api, &token).await?;
+    let message = api
+        .ops
+        .create_message(tenant.id, chat, message, key, tenant.origin())
+        .await?;
+    let number = message.number;
+    let location = format!("{BASE_PATH}/applications/{token}/chats/{chat}/messages/{number}");
+    Ok(created(&api, tenant.id, chat, message, &location, wait).await)
+}
+
 /// The response to an accepted message: with `Prefer: wait` the message itself, if it is stored in time.
-pub(super) async fn created(
+async fn created(
     api: &ApiState,
     tenant: TenantId,
     chat: Number,
@@ -163,56 +249,23 @@ fn shown(status: StatusCode, message: model::Message) -> Response {
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/messages",
-    tag = "messages",
-    operation_id = "list_messages",
-    security(("user_token" = [])),
-    params(
-        (
-            "after" = Option<u64>, Query, description = "The next numbers above this one; cannot be combined with before.",
-            minimum = 0, maximum = 9_007_199_254_740_991_u64
-        ),
-        (
-            "before" = Option<u64>, Query, description = "The nearest numbers below this one; cannot be combined with after.",
-            minimum = 1, maximum = 9_007_199_254_740_991_u64
-        ),
-        ("order" = Option<String>, Query, description = "`newest` starts at the end of the chat."),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page.", body = MessageList)),
 )]
-async fn list(
+async fn list_messages(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
-    // An alias of `../messages/search`.
-    if query.has("query") || query.has("q") {
-        return search::search(&api, &tenant, Some(chat), query).await;
-    }
-    let (after, before) = (query.after(), query.number("before", 1..=Number::MAX.get()));
-    if after.is_some() && before.is_some() {
-        query.add_error(
-            "before",
-            InvalidValue::new("is given together with after", "send one of the two"),
-        );
-    }
-    let order = query.take_parsed("order", |text| match text {
-        "newest" if after.is_none() => Ok(Number::MAX),
-        "newest" => Err(InvalidValue::new(
-            "is given together with after",
-            "send one of the two",
-        )),
-        _ => Err(InvalidValue::new(
-            "is not an order",
-            "send 'newest', or leave it out",
-        )),
-    });
-    let limit = query.limit();
-    query.finish()?;
-    let (name, window) = match before.and_then(Number::new).or(order) {
-        Some(before) => ("before", Window::Before(before)),
-        None => ("after", Window::After(after.unwrap_or(0))),
+    ParsedQuery(query): ParsedQuery<MessagesQuery>,
+) -> Result<ListResponse, HttpProblem> {
+    let (window, limit) = match query {
+        MessagesQuery::List { window, limit } => (window, limit),
+        MessagesQuery::Search(input) => {
+            return search::search(&api, &tenant, Some(chat), input).await;
+        }
+    };
+    let name = match window {
+        Window::Before(_) => "before",
+        Window::After(_) => "after",
     };
     let page = api.ops.messages(tenant.id, chat, window, limit).await?;
     let data = page.data.into_iter().map(Message::from).collect();
@@ -221,11 +274,10 @@ async fn list(
         next: page.next.map(Number::get),
         complete_through: page.complete_through,
     };
-    let mut response = json(StatusCode::OK, &list);
+    let mut response = ListResponse::new(&list);
     if let Some(next) = list.next {
-        set_next_link(
-            &mut response,
-            tenant.uri.path(),
+        response.link_next(
+            &tenant.uri,
             &[(name, &next.to_string()), ("limit", &limit.to_string())],
         );
     }
@@ -238,26 +290,18 @@ async fn list(
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/messages/{message_number}",
-    tag = "messages",
-    operation_id = "show_message",
-    security(("user_token" = [])),
-    params(
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until it is stored."),
-        ("If-None-Match" = Option<String>, Header, description = "The ETag of an earlier response."),
-    ),
     responses(
         (status = 200, description = "The message.", body = Message),
         (status = 304, description = "The message still has the state of If-None-Match."),
         (status = 202, description = "Accepted but not stored yet.", body = NotYetStored),
     ),
 )]
-async fn show(
+async fn show_message(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     MessageNumbers(chat, number): MessageNumbers,
     _: NoQuery,
-    wait: WaitPreference,
-    known: IfNoneMatch,
+    ReadHeaders(wait, known): ReadHeaders,
 ) -> Result<Response, HttpProblem> {
     let max_wait = wait.time_left().unwrap_or_default();
     let response = match api.ops.message(tenant.id, chat, number, max_wait).await? {
@@ -276,27 +320,17 @@ async fn show(
 #[utoipa::path(
     method(patch, put),
     path = "/applications/{token}/chats/{chat_number}/messages/{message_number}",
-    tag = "messages",
-    operation_id = "edit_message",
-    security(("user_token" = [])),
-    params(
-        ("Idempotency-Key" = Option<String>, Header, description = "A repeated request with the same key changes nothing."),
-        ("If-Match" = Option<String>, Header, description = "The ETag of an earlier response: the change is made only if the message is still the same."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until the change is made, and return the message."),
-    ),
-    request_body = MessageEditBody,
     responses(
         (status = 200, description = "The changed message.", body = Message),
         (status = 202, description = "Accepted.", body = Accepted),
     ),
 )]
-async fn edit(
+async fn edit_message(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     MessageNumbers(chat, number): MessageNumbers,
     _: NoQuery,
-    Idempotency(key): Idempotency,
-    headers: ChangeHeaders,
+    EditHeaders(key, headers): EditHeaders,
     EditBody(edit): EditBody<MessageEdit>,
 ) -> Result<Response, HttpProblem> {
     require_author(&api, &tenant, chat, number).await?;
@@ -324,24 +358,17 @@ async fn edit(
 #[utoipa::path(
     delete,
     path = "/applications/{token}/chats/{chat_number}/messages/{message_number}",
-    tag = "messages",
-    operation_id = "delete_message",
-    security(("user_token" = [])),
-    params(
-        ("If-Match" = Option<String>, Header, description = "The ETag of an earlier response: the change is made only if the message is still the same."),
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: wait up to N (at most 10) seconds until the message is deleted."),
-    ),
     responses(
         (status = 202, description = "Accepted.", body = Accepted),
         (status = 204, description = "Deleted."),
     ),
 )]
-async fn delete(
+async fn delete_message(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     MessageNumbers(chat, number): MessageNumbers,
     _: NoQuery,
-    headers: ChangeHeaders,
+    DeleteHeaders(headers): DeleteHeaders,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     require_author(&api, &tenant, chat, number).await?;
@@ -374,12 +401,9 @@ async fn require_author(
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/messages/{message_number}/status",
-    tag = "messages",
-    operation_id = "show_message_status",
-    security(("user_token" = [])),
     responses((status = 200, description = "The status.", body = MessageStatus)),
 )]
-async fn status(
+async fn show_message_status(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     MessageNumbers(chat, number): MessageNumbers,

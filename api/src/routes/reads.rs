@@ -1,13 +1,14 @@
 //! What users have read, and who is typing.
 
+use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::{CallerRequest, ChatRequest, TenantRequest};
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
-use crate::request::query::{NoQuery, Query};
-use crate::responses::list_response;
+use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::ListResponse;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -15,15 +16,12 @@ use http::StatusCode;
 use model::rates::Rate;
 use model::{Number, SignalKind, User, clock};
 use std::sync::Arc;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{List, MemberChat, ProblemType};
 
 type MemberChatList = List<MemberChat>;
-type ReadBody = ParsedBody<ReadPosition>;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![routes!(list), routes!(mark_read), routes!(report_typing)]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("users": list_chats_of_user, mark_read, report_typing)
 }
 
 struct ReadPosition {
@@ -44,33 +42,43 @@ impl RequestBody for ReadPosition {
     }
 }
 
+struct ChatsQuery {
+    after: u64,
+    limit: u32,
+}
+
+impl RequestQuery for ChatsQuery {
+    fn read(query: &mut QueryString) -> Self {
+        let about = "Only chats with numbers above this one.";
+        Self {
+            after: query.after(about).unwrap_or(0),
+            limit: query.limit(),
+        }
+    }
+}
+
 /// List the chats of a user, with the last message and the number of unread ones.
 #[utoipa::path(
     get,
     path = "/applications/{token}/users/{user}/chats",
-    tag = "users",
-    operation_id = "list_chats_of_user",
-    security(("user_token" = [])),
-    params(
-        ("after" = Option<u64>, Query, description = "Only chats with numbers above this one.", minimum = 0, maximum = 9_007_199_254_740_991_u64),
-        ("limit" = Option<u64>, Query, description = "Default: 50.", minimum = 1, maximum = 200),
-    ),
     responses((status = 200, description = "A page, by number, ascending.", body = MemberChatList)),
 )]
-async fn list(
+async fn list_chats_of_user(
     State(api): State<Arc<ApiState>>,
     CallerRequest(tenant): CallerRequest,
     UserName(user): UserName,
-    mut query: Query,
-) -> Result<Response, HttpProblem> {
+    // The chats of another user are not found, whatever the query is.
+    query: Result<ParsedQuery<ChatsQuery>, HttpProblem>,
+) -> Result<ListResponse, HttpProblem> {
     if tenant.user.as_ref().is_some_and(|caller| *caller != user) {
         return Err(HttpProblem::not_found());
     }
-    let (after, limit) = (query.after().unwrap_or(0), query.limit());
-    query.finish()?;
-    let page = api.ops.chats_of_member(tenant.id, &user, after, limit);
-    let page = page.await?;
-    Ok(list_response::<MemberChat, _>(
+    let ParsedQuery(ChatsQuery { after, limit }) = query?;
+    let page = api
+        .ops
+        .chats_of_member(tenant.id, &user, after, limit)
+        .await?;
+    Ok(ListResponse::of::<MemberChat, _>(
         &tenant.uri,
         limit,
         page.data,
@@ -84,10 +92,6 @@ async fn list(
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/read",
-    tag = "users",
-    operation_id = "mark_read",
-    security(("user_token" = [])),
-    request_body = ReadBody,
     responses((status = 204, description = "Recorded.")),
 )]
 async fn mark_read(
@@ -96,7 +100,7 @@ async fn mark_read(
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
     _: AlreadyIdempotent,
-    ParsedBody(ReadPosition { through }): ReadBody,
+    ParsedBody(ReadPosition { through }): ParsedBody<ReadPosition>,
 ) -> Result<Response, HttpProblem> {
     let user = require_user(&tenant)?;
     api.ops.mark_read(tenant.id, chat, user, through).await?;
@@ -110,9 +114,6 @@ async fn mark_read(
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/typing",
-    tag = "users",
-    operation_id = "report_typing",
-    security(("user_token" = [])),
     responses((status = 204, description = "Sent to those who follow the chat at the moment.")),
 )]
 async fn report_typing(

@@ -1,39 +1,31 @@
 //! Webhooks of an application: their settings, and whether they work. Workers send the requests.
 
+use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Field, Fields, RequestBody, json_type};
 use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
-use crate::request::path::path_parameter;
+use crate::request::path::SentWebhookId;
 use crate::request::query::NoQuery;
-use crate::responses::{json, set_location};
+use crate::responses::{ListResponse, json, set_location};
 use crate::state::ApiState;
-use axum::extract::{RawPathParams, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::{InvalidValue, WebhookUrl};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use utoipa_axum::router::UtoipaMethodRouter;
-use utoipa_axum::routes;
 use wire::{List, Webhook, WebhookWithSecret};
 
-/// The name of the path parameter.
-pub(crate) const WEBHOOK: &str = "webhook_id";
-
 type WebhookList = List<Webhook>;
-type NewWebhookBody = ParsedBody<NewWebhook>;
-type WebhookEditBody = ParsedBody<WebhookEdit>;
 
-pub(crate) fn routes() -> Vec<UtoipaMethodRouter<Arc<ApiState>>> {
-    vec![
-        routes!(list, create),
-        routes!(show, edit, delete),
-        routes!(rotate_secret),
-        routes!(test),
-    ]
+pub(super) fn routes() -> Vec<Route> {
+    routes!("webhooks":
+        list_webhooks, create_webhook, show_webhook, change_webhook, remove_webhook,
+        replace_webhook_secret, test_webhook
+    )
 }
 
 struct NewWebhook {
@@ -98,17 +90,14 @@ impl Field for bool {
 #[utoipa::path(
     post,
     path = "/applications/{token}/webhooks",
-    tag = "webhooks",
-    operation_id = "create_webhook",
-    request_body = NewWebhookBody,
     responses((status = 201, description = "Created.", body = WebhookWithSecret)),
 )]
-async fn create(
+async fn create_webhook(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
     _: NotReplayable,
-    ParsedBody(new): NewWebhookBody,
+    ParsedBody(new): ParsedBody<NewWebhook>,
 ) -> Result<Response, HttpProblem> {
     let url = new.url.expect("a body without a valid URL is refused");
     check_host(&api, &url)?;
@@ -129,39 +118,34 @@ fn check_host(api: &ApiState, url: &WebhookUrl) -> Result<(), HttpProblem> {
 #[utoipa::path(
     get,
     path = "/applications/{token}/webhooks",
-    tag = "webhooks",
-    operation_id = "list_webhooks",
     responses((status = 200, description = "All webhooks, without their secrets.", body = WebhookList)),
 )]
-async fn list(
+async fn list_webhooks(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
     _: NoQuery,
-) -> Result<Response, HttpProblem> {
+) -> Result<ListResponse, HttpProblem> {
     let webhooks = api.ops.webhooks(tenant.id).await?.into_iter();
     let list = WebhookList {
         data: webhooks.map(Webhook::from).collect(),
         next: None,
     };
-    Ok(json(StatusCode::OK, &list))
+    Ok(ListResponse::new(&list))
 }
 
 /// Show a webhook, and whether it works.
 #[utoipa::path(
     get,
     path = "/applications/{token}/webhooks/{webhook_id}",
-    tag = "webhooks",
-    operation_id = "show_webhook",
     responses((status = 200, description = "The webhook.", body = Webhook)),
 )]
-async fn show(
+async fn show_webhook(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentWebhookId(id): SentWebhookId,
     _: NoQuery,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, WEBHOOK);
-    let webhook = api.ops.webhook(tenant.id, id).await?;
+    let webhook = api.ops.webhook(tenant.id, &id).await?;
     Ok(json(StatusCode::OK, &Webhook::from(webhook)))
 }
 
@@ -172,24 +156,20 @@ async fn show(
 #[utoipa::path(
     method(patch, put),
     path = "/applications/{token}/webhooks/{webhook_id}",
-    tag = "webhooks",
-    operation_id = "change_webhook",
-    request_body = WebhookEditBody,
     responses((status = 200, description = "Changed.", body = Webhook)),
 )]
-async fn edit(
+async fn change_webhook(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentWebhookId(id): SentWebhookId,
     _: NoQuery,
     _: AlreadyIdempotent,
-    ParsedBody(WebhookEdit { url, enabled }): WebhookEditBody,
+    ParsedBody(WebhookEdit { url, enabled }): ParsedBody<WebhookEdit>,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, WEBHOOK);
     if let Some(url) = &url {
         check_host(&api, url)?;
     }
-    let webhook = api.ops.edit_webhook(tenant.id, id, url, enabled).await?;
+    let webhook = api.ops.edit_webhook(tenant.id, &id, url, enabled).await?;
     Ok(json(StatusCode::OK, &Webhook::from(webhook)))
 }
 
@@ -197,19 +177,16 @@ async fn edit(
 #[utoipa::path(
     delete,
     path = "/applications/{token}/webhooks/{webhook_id}",
-    tag = "webhooks",
-    operation_id = "remove_webhook",
     responses((status = 204, description = "Deleted.")),
 )]
-async fn delete(
+async fn remove_webhook(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentWebhookId(id): SentWebhookId,
     _: NoQuery,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, WEBHOOK);
-    api.ops.delete_webhook(tenant.id, id).await?;
+    api.ops.delete_webhook(tenant.id, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -219,20 +196,17 @@ async fn delete(
 #[utoipa::path(
     post,
     path = "/applications/{token}/webhooks/{webhook_id}/secret",
-    tag = "webhooks",
-    operation_id = "replace_webhook_secret",
     responses((status = 200, description = "The webhook with its new secret.", body = WebhookWithSecret)),
 )]
-async fn rotate_secret(
+async fn replace_webhook_secret(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentWebhookId(id): SentWebhookId,
     _: NoQuery,
     _: NotReplayable,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, WEBHOOK);
-    let rotated = api.ops.rotate_webhook_secret(tenant.id, id).await?;
+    let rotated = api.ops.rotate_webhook_secret(tenant.id, &id).await?;
     Ok(json(StatusCode::OK, &WebhookWithSecret::from(rotated)))
 }
 
@@ -242,19 +216,16 @@ async fn rotate_secret(
 #[utoipa::path(
     post,
     path = "/applications/{token}/webhooks/{webhook_id}/test",
-    tag = "webhooks",
-    operation_id = "test_webhook",
     responses((status = 202, description = "The webhook, before the test.", body = Webhook)),
 )]
-async fn test(
+async fn test_webhook(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    parameters: RawPathParams,
+    SentWebhookId(id): SentWebhookId,
     _: NoQuery,
     _: AlreadyIdempotent,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let id = path_parameter(&parameters, WEBHOOK);
-    let webhook = api.ops.test_webhook(tenant.id, id).await?;
+    let webhook = api.ops.test_webhook(tenant.id, &id).await?;
     Ok(json(StatusCode::ACCEPTED, &Webhook::from(webhook)))
 }
