@@ -1,14 +1,12 @@
 //! Which IP addresses belong to an internal network. Webhooks must not reach it, because their owners are tenants.
 
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use url::{Host, Url};
 
 /// All addresses that begin with the same bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    prefix_length: u8,
-}
+pub struct Network(IpNet);
 
 /// The addresses that requests may be sent to.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +17,7 @@ pub struct AllowedAddresses {
 }
 
 /// Networks that are not public (<https://www.iana.org/assignments/iana-ipv4-special-registry>), and those for multicast.
-const SPECIAL_IPV4: [Network; 15] = [
+const SPECIAL_IPV4: [Ipv4Net; 15] = [
     ipv4([0, 0, 0, 0], 8),
     ipv4([10, 0, 0, 0], 8),
     ipv4([100, 64, 0, 0], 10),
@@ -38,29 +36,23 @@ const SPECIAL_IPV4: [Network; 15] = [
     ipv4([224, 0, 0, 0], 3),
 ];
 /// The only public addresses of IPv6, without `SPECIAL_IPV6`.
-const GLOBAL_IPV6: Network = ipv6([0x2000, 0, 0, 0], 3);
+const GLOBAL_IPV6: Ipv6Net = ipv6([0x2000, 0, 0, 0], 3);
 /// <https://www.iana.org/assignments/iana-ipv6-special-registry>. 2002::/16 contains addresses of IPv4.
-const SPECIAL_IPV6: [Network; 4] = [
+const SPECIAL_IPV6: [Ipv6Net; 4] = [
     ipv6([0x2001, 0, 0, 0], 23),
     ipv6([0x2001, 0xdb8, 0, 0], 32),
     ipv6([0x2002, 0, 0, 0], 16),
     ipv6([0x3fff, 0, 0, 0], 20),
 ];
 /// Through these addresses, a machine that has only IPv6 reaches IPv4 (RFC 6052).
-const NAT64: Network = ipv6([0x64, 0xff9b, 0, 0], 96);
+const NAT64: Ipv6Net = ipv6([0x64, 0xff9b, 0, 0], 96);
 
-const fn ipv4([a, b, c, d]: [u8; 4], prefix_length: u8) -> Network {
-    Network {
-        address: IpAddr::V4(Ipv4Addr::new(a, b, c, d)),
-        prefix_length,
-    }
+const fn ipv4([a, b, c, d]: [u8; 4], prefix_length: u8) -> Ipv4Net {
+    Ipv4Net::new_assert(Ipv4Addr::new(a, b, c, d), prefix_length)
 }
 
-const fn ipv6([a, b, c, d]: [u16; 4], prefix_length: u8) -> Network {
-    Network {
-        address: IpAddr::V6(Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0)),
-        prefix_length,
-    }
+const fn ipv6([a, b, c, d]: [u16; 4], prefix_length: u8) -> Ipv6Net {
+    Ipv6Net::new_assert(Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0), prefix_length)
 }
 
 impl Network {
@@ -73,31 +65,11 @@ impl Network {
         };
         let invalid = || "not a network such as 10.0.0.0/8 or fd00::/8".to_owned();
         let address: IpAddr = address.parse().map_err(|_| invalid())?;
-        let max = if address.is_ipv4() { 32 } else { 128 };
-        let prefix_length = match prefix_length {
-            Some(length) => length.parse::<u8>().ok().filter(|length| *length <= max),
-            None => Some(max),
+        let network = match prefix_length {
+            Some(length) => IpNet::new(address, length.parse().map_err(|_| invalid())?),
+            None => Ok(address.into()),
         };
-        Ok(Self {
-            address,
-            prefix_length: prefix_length.ok_or_else(invalid)?,
-        })
-    }
-
-    fn contains(&self, address: IpAddr) -> bool {
-        let (network, address, bits) = match (self.address, address) {
-            (IpAddr::V4(network), IpAddr::V4(address)) => {
-                (network.to_bits().into(), address.to_bits().into(), 32)
-            }
-            (IpAddr::V6(network), IpAddr::V6(address)) => {
-                (network.to_bits(), address.to_bits(), 128)
-            }
-            _ => return false,
-        };
-        let differing: u128 = network ^ address;
-        // A shift by all 128 bits has no result.
-        let differing = differing.checked_shr(bits - u32::from(self.prefix_length));
-        differing.unwrap_or(0) == 0
+        network.map(Self).map_err(|_| invalid())
     }
 }
 
@@ -126,20 +98,21 @@ impl AllowedAddresses {
         let is_listed = self
             .networks
             .iter()
-            .any(|network| network.contains(address));
+            .any(|network| network.0.contains(&address));
         is_listed || self.public && is_public(address)
     }
 }
 
 fn is_public(address: IpAddr) -> bool {
-    let is_in = |networks: &[Network]| networks.iter().any(|network| network.contains(address));
     match address {
-        IpAddr::V4(_) => !is_in(&SPECIAL_IPV4),
-        IpAddr::V6(translated) if NAT64.contains(address) => {
+        IpAddr::V4(four) => !SPECIAL_IPV4.iter().any(|network| network.contains(&four)),
+        IpAddr::V6(translated) if NAT64.contains(&translated) => {
             let [.., a, b, c, d] = translated.octets();
             is_public(Ipv4Addr::new(a, b, c, d).into())
         }
-        IpAddr::V6(_) => GLOBAL_IPV6.contains(address) && !is_in(&SPECIAL_IPV6),
+        IpAddr::V6(six) => {
+            GLOBAL_IPV6.contains(&six) && !SPECIAL_IPV6.iter().any(|network| network.contains(&six))
+        }
     }
 }
 

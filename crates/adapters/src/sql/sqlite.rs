@@ -10,6 +10,7 @@ use super::{Backend, SqlStore};
 use dialect::SQLITE;
 use model::clock;
 use model::error::{Error, Result};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
 use sqlx::migrate::{MigrateError, Migrator};
 use sqlx::{AnyConnection, AnyPool, Connection, Executor};
@@ -81,16 +82,8 @@ async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Res
 }
 
 fn options(file: &Path, mode: &str) -> Result<AnyConnectOptions> {
-    // '%', '?' and '#' have a special meaning in the URL.
-    let path: String = file
-        .to_string_lossy()
-        .bytes()
-        .map(|byte| match byte {
-            b'%' | b'?' | b'#' | b' ' => format!("%{byte:02X}"),
-            byte if byte.is_ascii() => char::from(byte).to_string(),
-            byte => format!("%{byte:02X}"),
-        })
-        .collect();
+    const SPECIAL_IN_URL: &AsciiSet = &CONTROLS.add(b'%').add(b'?').add(b'#').add(b' ');
+    let path = utf8_percent_encode(&file.to_string_lossy(), SPECIAL_IN_URL).to_string();
     AnyConnectOptions::from_str(&format!("sqlite://{path}?mode={mode}")).map_err(Error::internal)
 }
 
