@@ -14,6 +14,7 @@ pub use rates::{Counters, Rates};
 
 use crate::crd::QueueScaling;
 use k8s_openapi::jiff::Timestamp;
+use strum::IntoStaticStr;
 
 /// The minimum time between a change and the next scale-up. The queue metrics are up to 8 s old, so they do not
 /// show the effect of a change earlier.
@@ -83,7 +84,7 @@ pub struct ScalingDecision {
 }
 
 /// Why a role has its current number of workers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 pub enum ScalingReason {
     /// The queue metrics are unavailable. The number stays, but a role without workers gets one after a minute.
     MetricsUnavailable,
@@ -110,20 +111,7 @@ pub enum ScalingReason {
 impl ScalingReason {
     /// The reason in the status.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::MetricsUnavailable => "MetricsUnavailable",
-            Self::BoundsChanged => "BoundsChanged",
-            Self::ScaledUp => "ScaledUp",
-            Self::Cooldown => "Cooldown",
-            Self::NoReplicaReady => "NoReplicaReady",
-            Self::Steady => "Steady",
-            Self::AtMinimum => "AtMinimum",
-            Self::AtMaximum => "AtMaximum",
-            Self::Stabilizing => "Stabilizing",
-            Self::NeededForArrivals => "NeededForArrivals",
-            Self::ScaledDown => "ScaledDown",
-            Self::Hibernating => "Hibernating",
-        }
+        self.into()
     }
 }
 

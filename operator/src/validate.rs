@@ -19,6 +19,7 @@ use crate::names::{Component, config_map_name, default_signing_key};
 use kube::ResourceExt;
 use model::Network;
 use std::collections::BTreeMap;
+use strum::IntoStaticStr;
 
 /// The observed state that the build depends on.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,7 +83,7 @@ pub struct InvalidField {
 }
 
 /// The reason in the condition Ready.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 pub enum Reason {
     /// The specification is wrong, whatever was observed.
     InvalidSpec,
@@ -101,14 +102,7 @@ impl Reason {
     }
 
     pub fn name(self) -> &'static str {
-        match self {
-            Self::InvalidSpec => "InvalidSpec",
-            Self::SecretNotFound => "SecretNotFound",
-            Self::SecretKeyMissing => "SecretKeyMissing",
-            Self::ConfigMapNotFound => "ConfigMapNotFound",
-            Self::ConfigMapKeyMissing => "ConfigMapKeyMissing",
-            Self::AddressInvalid => "AddressInvalid",
-        }
+        self.into()
     }
 }
 

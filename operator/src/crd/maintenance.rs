@@ -4,6 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 
 const HOURS_PER_DAY: i64 = 24;
 
@@ -24,7 +25,7 @@ pub struct MaintenanceWindow {
     pub duration_hours: i32,
 }
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
 pub enum Weekday {
     Sunday,
     Monday,
@@ -36,16 +37,6 @@ pub enum Weekday {
 }
 
 impl Weekday {
-    const ALL: [Self; 7] = [
-        Self::Sunday,
-        Self::Monday,
-        Self::Tuesday,
-        Self::Wednesday,
-        Self::Thursday,
-        Self::Friday,
-        Self::Saturday,
-    ];
-
     /// The hours from the beginning of the week to that of this day.
     fn hours(self) -> i64 {
         self as i64 * HOURS_PER_DAY
@@ -58,7 +49,7 @@ impl MaintenanceWindow {
         // 1970 began on a Thursday.
         let hour = time.as_second().div_euclid(60 * 60) + Weekday::Thursday.hours();
         let days: &[Weekday] = match &self.days[..] {
-            [] => &Weekday::ALL,
+            [] => Weekday::VARIANTS,
             days => days,
         };
         days.iter().any(|day| {
