@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::kinds::Kind;
 use crate::names::Component;
 use crate::observe::child_state::{
-    ChildId, ChildState, DeploymentFacts, Facts, JobFacts, find_deployment,
+    ChildId, ChildStates, DeploymentFacts, Facts, JobFacts, find_deployment,
 };
 use crate::observe::migration::{self, Migration};
 use crate::observe::rollout::Rollout;
@@ -25,7 +25,7 @@ use k8s_openapi::api::networking::v1::Ingress;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, ResourceExt};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 /// Applies the children of one system. Contains their current state and the access to the API server.
 pub struct Applier<'a> {
@@ -36,7 +36,7 @@ pub struct Applier<'a> {
     pub uid: &'a str,
     /// `spec.version`.
     pub version: &'a str,
-    pub children: &'a BTreeMap<ChildId, ChildState>,
+    pub children: &'a ChildStates,
     /// The optional kinds that are installed in the cluster.
     pub installed_kinds: &'a BTreeSet<Kind>,
     /// Whether no pods are to run. Then no migration is started.

@@ -23,7 +23,7 @@ use crate::gauges;
 use crate::metrics::{self, Outcome};
 use crate::observe::Guarded;
 use crate::observe::children::Children;
-use crate::reconcile::{Context, State};
+use crate::reconcile::{Context, State, reconcile};
 use crate::sample::PERIOD;
 use crate::watch::{DEBOUNCE, MAX_CONCURRENT, report_unreadable, version, watch};
 use futures::future::{BoxFuture, join, ready};
@@ -163,10 +163,7 @@ impl Controller {
         let versions = (version(resource), self.context.children.last_change(uid));
         let is_complete =
             system.versions != versions || system.next_resync.is_none_or(|next| next <= started);
-        let result = self
-            .context
-            .reconcile(resource, &mut system.state, is_complete)
-            .await;
+        let result = reconcile(&self.context, resource, &mut system.state, is_complete).await;
         let outcome = result.unwrap_or_else(|error| {
             metrics::count_error(&error);
             tracing::warn!(namespace, name, %error, "cannot reconcile the ChatSystem; trying again");

@@ -1,9 +1,10 @@
 //! Turns a `ChatSystem` resource into a running chat on Kubernetes, and a `ChatApplication` into an application in it.
 //!
-//! `reconcile` does this for one system, with one module for each step: observe, validate, build, apply, scaling,
-//! status. The modules that decide (`validate`, `maintenance`, `scaling`, `build`) are pure: they take the time and the
-//! observed state as arguments. Only `apply`, `signing_key` and `status` write to the cluster. `application` does the same
-//! for a `ChatApplication`, which is much less.
+//! `reconcile` does this for one system, with one file for each step. The steps call the modules
+//! `observe`, `validate`, `build`, `apply`, `scaling` and `status`. The modules that decide
+//! (`validate`, `maintenance`, `scaling`, `build`) are pure: they take the time and the observed
+//! state as arguments. Only `apply`, `signing_key` and `status` write to the cluster. `application`
+//! does the same for a `ChatApplication`, which is much less.
 
 pub mod application;
 pub mod apply;

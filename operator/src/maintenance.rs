@@ -3,13 +3,12 @@
 
 use crate::crd::ImageDigests;
 use crate::names::Component;
-use crate::observe::child_state::{ChildId, ChildState, DeploymentFacts, find_deployment};
+use crate::observe::child_state::{ChildStates, DeploymentFacts, find_deployment};
 use crate::observe::migration::{self, Migration};
 use crate::validate::System;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use std::collections::BTreeMap;
 
 /// The system with the images that are running, if its new version has to wait. `migration` is the Job of the new version.
 ///
@@ -17,7 +16,7 @@ use std::collections::BTreeMap;
 pub fn running_version(
     system: &System,
     migration: &Job,
-    children: &BTreeMap<ChildId, ChildState>,
+    children: &ChildStates,
     now: Timestamp,
 ) -> Option<System> {
     if system.spec.maintenance_window.as_ref()?.contains(now) {
@@ -52,8 +51,9 @@ mod tests {
     use crate::crd::MaintenanceWindow;
     use crate::kinds::Kind;
     use crate::manifest;
-    use crate::observe::child_state::{Facts, JobFacts};
+    use crate::observe::child_state::{ChildId, ChildState, Facts, JobFacts};
     use crate::validate::{Observed, Secrets, validate};
+    use std::collections::BTreeMap;
 
     const OLD_API: &str = "registry:5000/chat-api:0.1.0@sha256:1";
     const OLD_WORKER: &str = "registry:5000/chat-worker:0.1.0@sha256:2";
@@ -88,7 +88,7 @@ mod tests {
     }
 
     /// Deployments with these images.
-    fn deployments(api: &str, worker: &str) -> BTreeMap<ChildId, ChildState> {
+    fn deployments(api: &str, worker: &str) -> ChildStates {
         let deployment = |component: Component| {
             let image = match component {
                 Component::Api => api,
@@ -104,7 +104,7 @@ mod tests {
         Component::WITH_DEPLOYMENT.map(deployment).into()
     }
 
-    fn running(children: &BTreeMap<ChildId, ChildState>, time: &str) -> Option<System> {
+    fn running(children: &ChildStates, time: &str) -> Option<System> {
         let system = upgraded();
         let migration = build(&system).migration;
         running_version(&system, &migration, children, time.parse().unwrap())
@@ -131,9 +131,8 @@ mod tests {
 
     #[test]
     fn a_first_installation_and_an_upgrade_that_has_begun_do_not_wait() {
-        let is_waiting = |children: &BTreeMap<ChildId, ChildState>| {
-            running(children, "2026-12-20T03:30:00Z").is_some()
-        };
+        let is_waiting =
+            |children: &ChildStates| running(children, "2026-12-20T03:30:00Z").is_some();
         assert!(!is_waiting(&BTreeMap::new()));
         let new_worker = "registry:5000/chat-worker:0.2.0";
         assert!(!is_waiting(&deployments(OLD_API, new_worker)));

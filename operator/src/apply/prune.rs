@@ -5,10 +5,10 @@
 use super::{Applier, ApplyError};
 use crate::build::Objects;
 use crate::kinds::Kind;
-use crate::observe::child_state::{self, ChildId, ChildState, Facts, JobFacts};
+use crate::observe::child_state::{self, ChildId, ChildState, ChildStates, Facts, JobFacts};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Preconditions};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 impl Applier<'_> {
     /// Deletes superfluous children. `missing_kinds` are the kinds that the specification needs and that are not
@@ -70,7 +70,7 @@ impl Applier<'_> {
 /// last failed one is kept for inspection, and the last successful one is kept until the current Job succeeds. The Ingress
 /// is kept while the HTTPRoute that replaces it cannot be created.
 pub(super) fn superfluous(
-    children: &BTreeMap<ChildId, ChildState>,
+    children: &ChildStates,
     desired: &BTreeSet<ChildId>,
     missing_kinds: &BTreeSet<Kind>,
 ) -> Vec<ChildId> {

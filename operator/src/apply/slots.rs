@@ -3,10 +3,10 @@
 
 use super::child::DesiredChild;
 use crate::build::{CHECKSUM, Objects};
-use crate::observe::child_state::{ChildId, ChildState, Facts};
+use crate::observe::child_state::{ChildStates, Facts};
 use crate::observe::children::Children;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// One of this number of systems rolls out at a time, or one system if there are fewer.
@@ -56,11 +56,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Whether all Deployments exist with this version, and another document was applied to one of them last.
-pub fn has_outdated_deployments(
-    objects: &Objects,
-    children: &BTreeMap<ChildId, ChildState>,
-    version: &str,
-) -> bool {
+pub fn has_outdated_deployments(objects: &Objects, children: &ChildStates, version: &str) -> bool {
     let deployments = &objects.deployments;
     let workers = deployments.workers.iter().map(|(_, worker)| worker);
     let mut is_outdated = false;
@@ -78,9 +74,9 @@ pub fn has_outdated_deployments(
     is_outdated
 }
 
-/// Whether pods have been started with other Secrets. `State` notices when one changes, but not if that happened before the
+/// Whether pods have been started with other Secrets. A reconcile notices when one changes, but not if that happened before the
 /// operator was started. This is also true if a new operator gives more Secrets to the pods.
-pub fn has_other_secrets(objects: &Objects, children: &BTreeMap<ChildId, ChildState>) -> bool {
+pub fn has_other_secrets(objects: &Objects, children: &ChildStates) -> bool {
     let deployments = &objects.deployments;
     let workers = deployments.workers.iter().map(|(_, worker)| worker);
     workers.chain([&deployments.api]).any(|deployment| {
@@ -100,8 +96,9 @@ mod tests {
     use crate::build::build;
     use crate::kinds::Kind;
     use crate::manifest;
-    use crate::observe::child_state::DeploymentFacts;
+    use crate::observe::child_state::{ChildId, DeploymentFacts};
     use crate::validate::{Observed, Secrets, validate};
+    use std::collections::BTreeMap;
 
     #[test]
     fn deployments_are_outdated_if_another_document_was_applied_last() {
@@ -119,9 +116,8 @@ mod tests {
             let state = desired.applied_state();
             children.insert(desired.id, state);
         }
-        let is_outdated = |children: &BTreeMap<ChildId, ChildState>| {
-            has_outdated_deployments(&objects, children, "0.1.0")
-        };
+        let is_outdated =
+            |children: &ChildStates| has_outdated_deployments(&objects, children, "0.1.0");
         assert!(!is_outdated(&children));
         let api = ChildId {
             kind: Kind::Deployment,

@@ -42,6 +42,9 @@ impl ChildId {
     }
 }
 
+/// The current state of the children of one system.
+pub type ChildStates = BTreeMap<ChildId, ChildState>;
+
 /// The current state of a child.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChildState {
@@ -209,7 +212,7 @@ pub fn belongs_to(meta: &ObjectMeta, uid: &str, name: &str) -> bool {
 
 /// What is known about the Deployment of a component. `None` if it does not exist.
 pub fn find_deployment<'a>(
-    children: &'a BTreeMap<ChildId, ChildState>,
+    children: &'a ChildStates,
     system: &str,
     component: Component,
 ) -> Option<&'a DeploymentFacts> {

@@ -5,7 +5,7 @@
 //! systems. It may lag behind the cluster, which does no harm: an object is read again before it is deleted,
 //! and a needless apply changes nothing.
 
-use super::child_state::{self, ChildId, ChildState, Facts};
+use super::child_state::{self, ChildId, ChildState, ChildStates, Facts};
 use super::{Guarded, watched_api};
 use crate::build::all_objects_selector;
 use crate::kinds::Kind;
@@ -53,7 +53,7 @@ type ObjectName = (String, String);
 /// The children of a system.
 struct OwnedChildren {
     owner: Arc<Owner>,
-    children: BTreeMap<ChildId, ChildState>,
+    children: ChildStates,
     /// The number of the last relevant change.
     last_change: u64,
 }
@@ -65,7 +65,7 @@ struct Owner {
 
 impl Children {
     /// The children of the system with this uid, as last seen by the watches.
-    pub fn of(&self, uid: &str) -> BTreeMap<ChildId, ChildState> {
+    pub fn of(&self, uid: &str) -> ChildStates {
         let index = self.index();
         let system = index.systems.get(uid);
         system.map_or_else(BTreeMap::new, |system| system.children.clone())

@@ -1,6 +1,6 @@
 //! The state of the migration Job, and the reason if it failed.
 
-use super::child_state::{self, ChildId, ChildState, Facts, JobFacts};
+use super::child_state::{self, ChildId, ChildState, ChildStates, Facts, JobFacts};
 use super::exit_message::exit_message;
 use crate::build::{CHECKSUM, system_objects_selector};
 use crate::failure::Failure;
@@ -11,7 +11,6 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use model::endpoint::CHECK_ADDRESS;
-use std::collections::BTreeMap;
 
 /// A failed Job is created again after this time, because its cause may have been fixed.
 const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(10);
@@ -56,7 +55,7 @@ impl FailedMigration {
 
 /// The name of the Job that migrates for the current specification: `job`, or the last successful one if it has the same
 /// annotation `build::CHECKSUM`. In that case `job` need not run.
-pub fn current_job(children: &BTreeMap<ChildId, ChildState>, job: &Job) -> String {
+pub fn current_job(children: &ChildStates, job: &Job) -> String {
     let checksum = job.annotations().get(CHECKSUM);
     match last_successful(children) {
         Some((last, state)) if checksum.is_some() && state.checksum.as_ref() == checksum => {
@@ -67,9 +66,7 @@ pub fn current_job(children: &BTreeMap<ChildId, ChildState>, job: &Job) -> Strin
 }
 
 /// The Job that succeeded last.
-pub fn last_successful(
-    children: &BTreeMap<ChildId, ChildState>,
-) -> Option<(&ChildId, &ChildState)> {
+pub fn last_successful(children: &ChildStates) -> Option<(&ChildId, &ChildState)> {
     let successful = children.iter().filter_map(|(child, state)| {
         let Facts::Job(JobFacts::Complete { at, .. }) = &state.facts else {
             return None;
@@ -85,7 +82,7 @@ pub fn last_successful(
 pub async fn explain(
     client: &Client,
     namespace: &str,
-    children: &BTreeMap<ChildId, ChildState>,
+    children: &ChildStates,
     job: &str,
     migration: Migration,
     last_failed: &mut Option<FailedMigration>,
@@ -112,7 +109,7 @@ pub async fn explain(
 }
 
 /// The state of the migration according to the Job, without the output of its pods.
-pub fn state(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Migration {
+pub fn state(children: &ChildStates, job: &str) -> Migration {
     match job_facts(children, job) {
         None => Migration::None,
         Some(JobFacts::Unfinished { .. }) => Migration::Running,
@@ -125,7 +122,7 @@ pub fn state(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Migration {
 }
 
 /// Whether a migration would run if `job` were applied now.
-pub fn is_due(children: &BTreeMap<ChildId, ChildState>, job: &Job, now: Timestamp) -> bool {
+pub fn is_due(children: &ChildStates, job: &Job, now: Timestamp) -> bool {
     let current = current_job(children, job);
     let checksum = job.annotations().get(CHECKSUM).map(String::as_str);
     !matches!(state(children, &current), Migration::Complete(_))
@@ -138,10 +135,10 @@ pub async fn list_jobs(
     namespace: &str,
     name: &str,
     uid: &str,
-) -> Result<BTreeMap<ChildId, ChildState>, kube::Error> {
+) -> Result<ChildStates, kube::Error> {
     let jobs: Api<Job> = Api::namespaced(client.clone(), namespace);
     let params = ListParams::default().labels(&system_objects_selector(name));
-    let mut children = BTreeMap::new();
+    let mut children = ChildStates::new();
     for job in jobs.list(&params).await? {
         if child_state::owner(&job.metadata).is_some_and(|owner| owner.uid == uid) {
             let child = ChildId {
@@ -156,7 +153,7 @@ pub async fn list_jobs(
 }
 
 /// When the Job started, if its program is running.
-pub fn running_since(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Option<Timestamp> {
+pub fn running_since(children: &ChildStates, job: &str) -> Option<Timestamp> {
     match job_facts(children, job)? {
         JobFacts::Unfinished { running_since, .. } => *running_since,
         _ => None,
@@ -164,7 +161,7 @@ pub fn running_since(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Opt
 }
 
 /// When the Job failed. `None` if it did not.
-fn failed_at(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Option<Timestamp> {
+fn failed_at(children: &ChildStates, job: &str) -> Option<Timestamp> {
     match job_facts(children, job)? {
         JobFacts::Failed { at, .. } => *at,
         _ => None,
@@ -175,7 +172,7 @@ fn failed_at(children: &BTreeMap<ChildId, ChildState>, job: &str) -> Option<Time
 /// has succeeded since. In the last case the schema may have changed, and another run checks whether this version still
 /// supports it. `checksum` is the annotation `build::CHECKSUM` that the Job should have.
 pub fn has_to_run_again(
-    children: &BTreeMap<ChildId, ChildState>,
+    children: &ChildStates,
     job: &str,
     checksum: Option<&str>,
     now: Timestamp,
@@ -195,22 +192,18 @@ pub fn has_to_run_again(
 }
 
 /// Whether the Job exists with another checksum, for example because a Secret has changed since.
-pub fn has_other_checksum(
-    children: &BTreeMap<ChildId, ChildState>,
-    job: &str,
-    checksum: Option<&str>,
-) -> bool {
+pub fn has_other_checksum(children: &ChildStates, job: &str, checksum: Option<&str>) -> bool {
     find(children, job).is_some_and(|state| state.checksum.as_deref() != checksum)
 }
 
-fn job_facts<'a>(children: &'a BTreeMap<ChildId, ChildState>, job: &str) -> Option<&'a JobFacts> {
+fn job_facts<'a>(children: &'a ChildStates, job: &str) -> Option<&'a JobFacts> {
     match &find(children, job)?.facts {
         Facts::Job(facts) => Some(facts),
         _ => None,
     }
 }
 
-fn find<'a>(children: &'a BTreeMap<ChildId, ChildState>, job: &str) -> Option<&'a ChildState> {
+fn find<'a>(children: &'a ChildStates, job: &str) -> Option<&'a ChildState> {
     let child = ChildId {
         kind: Kind::Job,
         name: job.to_owned(),
@@ -411,7 +404,7 @@ mod tests {
             let result = has_to_run_again(&children, "job", None, second(now));
             assert_eq!(result, runs_again, "{facts:?} at {now}");
         }
-        let none = BTreeMap::new();
+        let none = ChildStates::new();
         assert!(!has_to_run_again(&none, "job", None, second(9_999)));
         let children = [job("job", complete(1))].into();
         assert!(has_to_run_again(

@@ -1,13 +1,13 @@
 //! Finds out which optional kinds are installed in the cluster, and lists the children of these kinds. Each complete
 //! reconcile lists them again, because these kinds are not watched.
 
-use super::child_state::{self, ChildId, ChildState, Facts};
+use super::child_state::{self, ChildId, ChildState, ChildStates, Facts};
 use crate::build::system_objects_selector;
 use crate::kinds::Kind;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::{DynamicObject, ListParams};
 use kube::{Api, Client};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use tokio::sync::Mutex;
 
 /// How long the result of a discovery is cached. Installing or removing a kind is noticed after this time.
@@ -61,9 +61,9 @@ pub async fn list_children(
     namespace: &str,
     name: &str,
     uid: &str,
-) -> Result<BTreeMap<ChildId, ChildState>, kube::Error> {
+) -> Result<ChildStates, kube::Error> {
     let params = ListParams::default().labels(&system_objects_selector(name));
-    let mut children = BTreeMap::new();
+    let mut children = ChildStates::new();
     for kind in kinds.clone() {
         let api: Api<DynamicObject> =
             Api::namespaced_with(client.clone(), namespace, &kind.resource());

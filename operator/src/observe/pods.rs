@@ -1,7 +1,7 @@
 //! Finds the reason why pods are not created or not ready: in the words of Kubernetes, or else in the readiness reports of
 //! the pods.
 
-use super::child_state::{ChildId, ChildState, Facts, JobFacts, without_pod_name};
+use super::child_state::{ChildStates, Facts, JobFacts, without_pod_name};
 use super::exit_message::{exit_message, without_account};
 use super::migration::{self, Migration};
 use super::rollout::Rollout;
@@ -17,7 +17,6 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use reqwest::StatusCode;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The timeout of a request to a pod. It is longer than the timeout after which a pod reports that one of its servers
@@ -50,7 +49,7 @@ impl PodObservation {
         client: &Client,
         http: &reqwest::Client,
         system: &ChatSystem,
-        children: &BTreeMap<ChildId, ChildState>,
+        children: &ChildStates,
         migration_job: &str,
         now: Timestamp,
     ) {
@@ -195,7 +194,7 @@ fn migration_failure(pods: &[Pod], migration_job: &str, now: Timestamp) -> Optio
 async fn refused_pods(
     client: &Client,
     namespace: &str,
-    children: &BTreeMap<ChildId, ChildState>,
+    children: &ChildStates,
     migration_job: &str,
 ) -> Result<Option<Failure>, kube::Error> {
     let failure = |owner: &str, refusal: &str| Failure {
