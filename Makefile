@@ -66,7 +66,7 @@ test-control-plane: ## test the operator and the charts on a real API server wit
 	done
 
 # With --test, the dependencies get the same features as in `make test`, and are not compiled again.
-generated: ## regenerate crds/, the expected children of the samples, and the charts' copies of dashboards/
+generated: ## regenerate crds/, the expected children of the samples, and the files that the charts share
 	cargo build --locked --workspace --features $(EVERYTHING) --bin chat-operator --test control_plane
 	@operator=$${CARGO_TARGET_DIR:-target}/debug/chat-operator; \
 	write() { local text; text=$$("$$operator" "$${@:2}"); echo "$$text" > "$$1"; }; \
