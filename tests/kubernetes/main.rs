@@ -12,7 +12,6 @@ mod exposure;
 mod faults;
 mod load_test;
 mod mariadb;
-mod mutations;
 mod operator;
 mod passwords;
 mod policies;

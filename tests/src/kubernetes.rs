@@ -1,11 +1,9 @@
 //! A system on the Kubernetes cluster of `make cluster-up`, managed with kubectl and helm, like a user does.
 
-mod api_server;
 mod children;
 mod install;
 mod rollout;
 
-pub use api_server::{ApiServer, Events, Resource};
 pub use children::Children;
 pub use install::{fetched, repository};
 pub use rollout::DEPLOYMENTS;

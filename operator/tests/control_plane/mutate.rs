@@ -150,11 +150,18 @@ fn mutations() -> Vec<Value> {
         json!({ "service": null }),
         json!({ "podDisruptionBudget": { "maxUnavailable": "25%" } }),
         json!({ "podDisruptionBudget": null }),
-        // The API server refuses these, so they must have no effect.
-        exposure(json!({ "type": "HTTPRoute", "httpRoute": null })),
-        api(json!({ "env": [{ "name": "CHAT_REDIS_URL", "value": "mine" }] })),
+    ]
+}
+
+/// Changes that the API server refuses.
+fn refused() -> [Value; 6] {
+    [
+        json!({ "version": null }),
+        json!({ "logLevel": "Loud" }),
         json!({ "dataPrefix": "other" }),
-        api(json!({ "replicas": -1 })),
+        json!({ "exposure": { "type": "HTTPRoute", "httpRoute": null } }),
+        json!({ "api": { "env": [{ "name": "CHAT_REDIS_URL", "value": "mine" }] } }),
+        json!({ "api": { "replicas": -1 } }),
     ]
 }
 
@@ -202,6 +209,10 @@ async fn change_and_compare(
     let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
     let _operator = EmbeddedOperator::start(&namespace);
     namespace.install(|_| ()).await;
+    for change in refused() {
+        let result = namespace.try_patch(json!({ "spec": change })).await;
+        assert!(result.is_err(), "{change} was accepted");
+    }
     let mut accepted = Vec::new();
     for (number, change) in (1..).zip(changes) {
         if namespace.try_patch(json!({ "spec": change })).await.is_ok() {
@@ -222,6 +233,10 @@ async fn change_and_compare(
             wait_for_state(&namespace, &expected, without_replicas, &context).await;
         }
     }
+    // Kubernetes replaces pods only if their template changes, or if their Deployment is deleted.
+    let mut deletions = namespace.requests();
+    deletions.retain(|request| request.verb == "delete" && request.resource == "deployments");
+    assert!(deletions.is_empty(), "{deletions:?}");
 }
 
 async fn install_new(namespace: TestNamespace, spec: ChatSystemSpec) -> State {

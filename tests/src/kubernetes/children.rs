@@ -1,9 +1,7 @@
 //! The child objects of a `ChatSystem`: the existing ones, and those that the operator would create from scratch.
 //! To make both comparable, fields that differ each time an object is created are removed.
 
-use super::install::NAMESPACE;
 use super::{System, parse_json, run};
-use crate::process::built;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -58,23 +56,6 @@ impl Children {
             }
         }
         children
-    }
-
-    /// The child objects that the operator would create for this specification in an empty namespace.
-    pub fn rendered(spec: &Value) -> Self {
-        let resource = json!({
-            "apiVersion": "chatsystem.io/v1alpha1",
-            "kind": "ChatSystem",
-            "metadata": { "name": "acme", "namespace": "default" },
-            "spec": spec,
-        });
-        let operator = built("chat-operator");
-        let render = ["render", "-f", "-"];
-        let rendered = run(Command::new(operator).args(render), &resource.to_string());
-        let rendered = rendered.expect("the operator accepted this specification before");
-        // The migration records which system the database belongs to.
-        let owner = format!("--owner={NAMESPACE}/acme");
-        Self::completed(&rendered.replace("--owner=default/acme", &owner), &[])
     }
 
     /// These objects, in YAML, with the defaults of the API server. The flags are those of `kubectl apply`, which does
