@@ -90,18 +90,27 @@ spec:
       lifecycle: {preStop: {sleep: {seconds: 5}}}
       {{- end }}
   volumes:
-    - name: secrets
-      projected:
-        # Readable for every user, because the user of the pod depends on the cluster. The pod has only one.
-        defaultMode: 0444
-        sources:
-          {{- $sources := include "chat-system.secrets" . | fromYamlArray }}
-          {{- if eq .component "worker-messages" }}
-          {{- $sources = concat $sources (include "chat-system.secrets" (merge (dict "component" "migrate") .) | fromYamlArray) | uniq }}
-          {{- end }}
-          {{- range $sources }}
-          - secret: {name: {{ .name }}, items: [{key: {{ .key }}, path: {{ .path }}}]}
-          {{- end }}
+    {{- include "chat-system.volume" . | nindent 4 }}
+    {{- if eq .component "worker-messages" }}
+    {{- include "chat-system.volume" (merge (dict "component" "migrate") .) | nindent 4 }}
+    {{- end }}
+{{- end }}
+
+{{- /* The migration has a volume of its own, so that the worker in its pod cannot read the account that changes tables. */}}
+{{- define "chat-system.volumeName" -}}
+{{ eq .component "migrate" | ternary "migration-secrets" "secrets" }}
+{{- end }}
+
+{{- /* The volume with the secrets of a component. */}}
+{{- define "chat-system.volume" -}}
+- name: {{ include "chat-system.volumeName" . }}
+  projected:
+    # Readable for every user, because the user of the pod depends on the cluster. The pod has only one.
+    defaultMode: 0444
+    sources:
+      {{- range include "chat-system.secrets" . | fromYamlArray }}
+      - secret: {name: {{ .name }}, items: [{key: {{ .key }}, path: {{ .path }}}]}
+      {{- end }}
 {{- end }}
 
 {{- /* What the containers of a pod have in common. */}}
@@ -135,7 +144,7 @@ securityContext:
   capabilities: {drop: [ALL]}
 terminationMessagePolicy: FallbackToLogsOnError
 volumeMounts:
-  - {name: secrets, mountPath: /etc/chatsystem/secrets, readOnly: true}
+  - {name: {{ include "chat-system.volumeName" . }}, mountPath: /etc/chatsystem/secrets, readOnly: true}
 {{- end }}
 
 {{- /*
