@@ -4,6 +4,7 @@
 
 mod applications;
 mod bench;
+mod chart;
 mod control_plane;
 mod definition;
 mod drift;

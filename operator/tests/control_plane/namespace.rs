@@ -19,7 +19,7 @@ use std::fs::File;
 use std::io::{Seek, SeekFrom};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-const TEN_LINES: &str = include_str!("../../../examples/ten-lines.yaml");
+pub(crate) const TEN_LINES: &str = include_str!("../../../examples/ten-lines.yaml");
 
 /// The namespace of a test, and access to it.
 #[derive(Clone)]

@@ -234,7 +234,7 @@ async fn check(namespace: &TestNamespace, rule: &Rule) {
 }
 
 /// Applies a merge patch like `kubectl patch --type=merge`.
-fn merge(value: &mut Value, change: &Value) {
+pub(crate) fn merge(value: &mut Value, change: &Value) {
     let Value::Object(change) = change else {
         *value = change.clone();
         return;

@@ -38,7 +38,7 @@ pub(crate) async fn state(namespace: &TestNamespace) -> State {
             let value = serde_json::to_value(&object).unwrap();
             let text = value.to_string().replace(&namespace.name, "NAMESPACE");
             let mut value: Value = serde_json::from_str(&text).unwrap();
-            remove_differing_fields(&mut value);
+            remove_fields(&mut value, &DIFFERING_FIELDS);
             if kind == Kind::Job {
                 value["metadata"].as_object_mut().unwrap().remove("name");
             }
@@ -49,7 +49,7 @@ pub(crate) async fn state(namespace: &TestNamespace) -> State {
 }
 
 /// Fields, labels and annotations that differ from one installation to the next.
-const DIFFERING_FIELDS: [&str; 21] = [
+pub(crate) const DIFFERING_FIELDS: [&str; 21] = [
     "uid",
     "resourceVersion",
     "creationTimestamp",
@@ -73,16 +73,20 @@ const DIFFERING_FIELDS: [&str; 21] = [
     "clusterIPs",
 ];
 
-fn remove_differing_fields(value: &mut Value) {
+/// Removes the fields with these names at any depth.
+pub(crate) fn remove_fields(value: &mut Value, names: &[&str]) {
     match value {
         Value::Object(map) => {
-            map.retain(|key, _| !DIFFERING_FIELDS.contains(&key.as_str()));
-            map.values_mut().for_each(remove_differing_fields);
+            map.retain(|key, _| !names.contains(&key.as_str()));
+            map.values_mut()
+                .for_each(|value| remove_fields(value, names));
             // Remove objects that are empty, perhaps only because their fields were removed.
             let is_empty = |value: &Value| value.as_object().is_some_and(Map::is_empty);
             map.retain(|_, value| !is_empty(value));
         }
-        Value::Array(list) => list.iter_mut().for_each(remove_differing_fields),
+        Value::Array(list) => list
+            .iter_mut()
+            .for_each(|value| remove_fields(value, names)),
         _ => {}
     }
 }
@@ -146,6 +150,11 @@ fn compare(path: &str, expected: &Value, found: &Value, differences: &mut Vec<St
                     &at(found),
                     differences,
                 );
+            }
+        }
+        (Value::Array(expected), Value::Array(found)) if expected.len() == found.len() => {
+            for (index, (expected, found)) in expected.iter().zip(found).enumerate() {
+                compare(&format!("{path}[{index}]"), expected, found, differences);
             }
         }
         _ if expected == found => {}
