@@ -69,7 +69,7 @@ fn many_systems() {
     steps.sort_unstable();
     steps.dedup();
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let mut tasks = JoinSet::new();
         let (management, url) = FakeManagementApi::start(&mut tasks).await;
         namespace

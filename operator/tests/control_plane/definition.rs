@@ -29,7 +29,7 @@ impl Interceptor for MissingDefinition {
 #[test]
 fn an_operator_waits_until_its_resource_definition_is_installed() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let definition = Arc::new(MissingDefinition::default());
         let operator = EmbeddedOperator::start_with_interceptor(&namespace, definition.clone());
         namespace.install(|_| ()).await;

@@ -6,6 +6,7 @@ use crate::control_plane::{
 };
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::with_a_running_system;
 use crate::kinds::install_optional_kinds;
 use crate::namespace::TestNamespace;
 use crate::state::{State, state, wait_for_state};
@@ -97,7 +98,7 @@ fn every_changed_or_deleted_child_is_restored() {
     with_control_plane(async |control_plane| {
         install_optional_kinds(&control_plane).await;
         let test = async |namespace: TestNamespace| {
-            let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let _kubelet = FakeKubelet::start(&namespace);
             let _operator = EmbeddedOperator::start(&namespace);
             install_all_kinds(&namespace).await;
             let mut tested = BTreeSet::new();
@@ -151,11 +152,7 @@ async fn change_and_delete_children(
 
 #[test]
 fn children_of_disabled_features_are_deleted_and_foreign_objects_are_kept() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         namespace
             .patch(json!({ "spec": { "api": { "autoscaling": autoscaling() } } }))
@@ -206,7 +203,7 @@ fn children_of_disabled_features_are_deleted_and_foreign_objects_are_kept() {
 #[test]
 fn an_ingress_whose_class_is_removed_gets_the_default_class() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         // The class, host and uid of the Ingress.
@@ -253,7 +250,7 @@ fn children_that_another_operator_version_has_left_are_deleted() {
     with_control_plane(async |control_plane| {
         install_optional_kinds(&control_plane).await;
         let test = async |namespace: TestNamespace| {
-            let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let _kubelet = FakeKubelet::start(&namespace);
             let _operator = EmbeddedOperator::start(&namespace);
             install_all_kinds(&namespace).await;
             let mut all_children = children(&namespace).await;

@@ -1,6 +1,7 @@
 //! Replaces the nodes and controllers that would run pods: it reports the pods of every Deployment as
 //! ready, and every Job as ended.
 
+use crate::namespace::TestNamespace;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus};
@@ -32,7 +33,8 @@ struct Switches {
 }
 
 impl FakeKubelet {
-    pub(crate) fn start(client: &Client, namespace: &str) -> Self {
+    pub(crate) fn start(namespace: &TestNamespace) -> Self {
+        let (client, namespace) = (&namespace.admin, &namespace.name);
         let switches = Arc::new(Switches::default());
         let mut tasks = JoinSet::new();
         let pod_switches = switches.clone();

@@ -136,7 +136,7 @@ fn test_with_faults(
             .in_a_namespace(|namespace| install_without_faults(namespace, specify))
             .await;
         let with_faults = async |namespace: TestNamespace| {
-            let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let _kubelet = FakeKubelet::start(&namespace);
             let faults = Arc::new(FaultSchedule::new(seed));
             let all = faults.remaining();
             let operator = EmbeddedOperator::start_with_interceptor(&namespace, faults.clone());
@@ -168,7 +168,7 @@ fn test_with_faults(
 }
 
 async fn install_without_faults(namespace: TestNamespace, specify: fn(&mut ChatSystem)) -> State {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     let _operator = EmbeddedOperator::start(&namespace);
     namespace.install(specify).await;
     namespace.wait_until_rolled_out().await;

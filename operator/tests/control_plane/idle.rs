@@ -1,8 +1,6 @@
 //! An idle operator writes nothing, and never lists or watches Secrets.
 
-use crate::control_plane::in_a_namespace;
-use crate::embedded_operator::EmbeddedOperator;
-use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::with_a_running_system;
 use crate::namespace::Request;
 use std::time::Duration;
 
@@ -11,11 +9,7 @@ const TIMEOUT: Duration = Duration::from_secs(230);
 
 #[test]
 fn an_idle_operator_writes_nothing() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_rolled_out().await;
+    with_a_running_system(async |namespace, _| {
         // The management API does not exist. The operator writes this to the status after its first queries.
         namespace
             .wait_for_reason("QueueMetricsAvailable", "ManagementUnreachable")

@@ -3,6 +3,7 @@
 use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::{with_a_running_system, with_an_operator};
 use crate::namespace::TestNamespace;
 use crate::state::{delete_system, state, wait_for_state};
 use k8s_openapi::api::core::v1::{Secret, Service};
@@ -17,11 +18,7 @@ const NOTICED_SOON: Duration = Duration::from_secs(30);
 
 #[test]
 fn the_ten_line_sample_becomes_ready() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let state = state(&namespace).await;
         let names: Vec<_> = state.keys().map(String::as_str).collect();
         assert_eq!(
@@ -60,7 +57,7 @@ fn the_ten_line_sample_becomes_ready() {
 #[test]
 fn labels_the_type_of_the_service_and_a_path_reach_the_objects_and_can_be_changed() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         namespace.install(|_| ()).await;
         let spec = json!({
             "commonLabels": { "team": "chat" },
@@ -93,11 +90,7 @@ fn labels_the_type_of_the_service_and_a_path_reach_the_objects_and_can_be_change
 
 #[test]
 fn ready_mentions_the_ingress_until_a_controller_reports_its_address() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let is_mentioned = async || {
             let conditions = namespace.system().await.status?.conditions;
             let ready = conditions.iter().find(|found| found.type_ == "Ready")?;
@@ -123,10 +116,8 @@ fn ready_mentions_the_ingress_until_a_controller_reports_its_address() {
 
 #[test]
 fn programs_are_not_installed_before_the_migration_has_succeeded() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    with_an_operator(async |namespace, kubelet| {
         kubelet.fail_jobs(true);
-        let _operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace
             .wait_for_reason("MigrationsApplied", "MigrationFailed")
@@ -145,9 +136,7 @@ fn programs_are_not_installed_before_the_migration_has_succeeded() {
 
 #[test]
 fn a_missing_secret_is_reported_once_and_delays_the_installation() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         namespace.delete_secret("acme-redis").await;
         namespace.install(|_| ()).await;
         namespace.wait_for_reason("Ready", "SecretNotFound").await;
@@ -185,7 +174,7 @@ fn reconciles(namespace: &TestNamespace) -> usize {
 #[test]
 fn an_unreadable_resource_is_reported_and_installed_once_it_is_readable() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         namespace.install(|_| ()).await;
         let systems = namespace.dynamic_api("chatsystem.io/v1alpha1", "ChatSystem", "chatsystems");
         let set_conditions = async |conditions: Value| {
@@ -212,11 +201,7 @@ fn an_unreadable_resource_is_reported_and_installed_once_it_is_readable() {
 
 #[test]
 fn a_missing_secret_does_not_change_a_running_system() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         namespace.delete_secret("acme-redis").await;
         namespace
@@ -232,9 +217,7 @@ fn a_missing_secret_does_not_change_a_running_system() {
 
 #[test]
 fn a_foreign_object_with_the_name_of_a_child_is_kept_and_reported() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let services = namespace.api::<Service>();
         let foreign: Service = serde_json::from_value(json!({
             "metadata": { "name": "acme-api", "labels": { "app.kubernetes.io/name": "acme" } },
@@ -260,11 +243,7 @@ fn a_foreign_object_with_the_name_of_a_child_is_kept_and_reported() {
 
 #[test]
 fn a_refused_child_is_reported_and_does_not_block_other_changes() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         let audit = |schedule: &str| json!({ "spec": { "audit": { "schedule": schedule } } });
         // The range ends before it begins. The rules of the definition accept this, but the API server refuses
@@ -295,11 +274,7 @@ fn a_refused_child_is_reported_and_does_not_block_other_changes() {
 
 #[test]
 fn a_child_that_a_broken_webhook_blocks_is_reported_and_applied_later() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let ingresses = json!({ "rules": [{ "apiGroups": ["networking.k8s.io"], "apiVersions": ["v1"],
             "operations": ["CREATE", "UPDATE"], "resources": ["ingresses"] }] });
         namespace.install_broken_webhook(ingresses).await;
@@ -322,9 +297,7 @@ fn a_child_that_a_broken_webhook_blocks_is_reported_and_applied_later() {
 
 #[test]
 fn a_paused_system_is_only_scaled() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         namespace.install(|system| system.spec.paused = true).await;
         namespace.wait_for_reason("Ready", "Paused").await;
         assert_eq!(
@@ -353,11 +326,7 @@ fn a_paused_system_is_only_scaled() {
 
 #[test]
 fn a_deleted_system_can_be_installed_again_and_keeps_its_signing_key() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         let secrets = namespace.api::<Secret>();
         let signing_key = secrets.get("acme-signing-key").await.unwrap();

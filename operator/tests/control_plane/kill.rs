@@ -31,7 +31,7 @@ async fn wait_for(namespace: &TestNamespace, expected: &State, context: &str) {
 /// Installs a system with an operator that is killed after `last_write`, and lets a second operator finish.
 /// Returns the final state, and how many writes the first operator made.
 async fn install(namespace: TestNamespace, last_write: usize) -> (State, usize) {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     let first = EmbeddedOperator::start_until_write(&namespace, last_write);
     namespace.install(|_| ()).await;
     let is_killed = tokio::select! {
@@ -78,7 +78,7 @@ fn an_installation_completes_after_the_operator_is_killed_after_a_write() {
 /// Deletes a system whose operator was killed after `last_write`, creates it again at once, waits until a second
 /// operator has reached `expected`, and deletes it again.
 async fn delete(namespace: TestNamespace, last_write: usize, expected: &State) {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     let first = EmbeddedOperator::start_until_write(&namespace, last_write);
     namespace.install(|_| ()).await;
     tokio::select! {
@@ -121,7 +121,7 @@ fn a_deletion_completes_after_the_operator_is_killed_after_a_write() {
 /// fields, so it makes the same writes for both.
 async fn alternate(namespace: &TestNamespace, first: Value, second: Value) {
     let patches = [first, second];
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(namespace);
     let mut states = Vec::new();
     let mut max_writes = 0;
     {
@@ -182,7 +182,7 @@ fn scaling_and_new_settings_complete_after_the_operator_is_killed_after_a_write(
 #[test]
 fn a_password_rotation_completes_after_the_operator_is_killed_after_a_write() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let (expected, writes) = {
             let operator = EmbeddedOperator::start(&namespace);
             namespace.install(|_| ()).await;
@@ -233,7 +233,7 @@ fn two_concurrent_operators_reach_the_same_state_as_one() {
             .in_a_namespace(|namespace| install(namespace, usize::MAX))
             .await;
         let with_two_operators = async |namespace: TestNamespace| {
-            let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let _kubelet = FakeKubelet::start(&namespace);
             let _first = EmbeddedOperator::start(&namespace);
             let _second = EmbeddedOperator::start(&namespace);
             namespace.install(|_| ()).await;

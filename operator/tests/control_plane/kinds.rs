@@ -26,7 +26,7 @@ fn an_optional_kind_is_left_out_until_its_definition_is_installed() {
 }
 
 async fn test_before_and_after(namespace: TestNamespace) {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     {
         let _operator = EmbeddedOperator::start(&namespace);
         let route = json!({
@@ -102,7 +102,7 @@ fn a_system_is_reconciled_after_an_optional_kind_was_removed() {
     with_control_plane(async |control_plane| {
         install_optional_kinds(&control_plane).await;
         let test = async |namespace: TestNamespace| {
-            let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let _kubelet = FakeKubelet::start(&namespace);
             let removed = Arc::new(WithoutPodMonitors);
             let _operator = EmbeddedOperator::start_with_interceptor(&namespace, removed);
             namespace

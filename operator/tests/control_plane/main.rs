@@ -11,6 +11,7 @@ mod drift;
 mod embedded_operator;
 mod fake_kubelet;
 mod faults;
+mod fixtures;
 mod idle;
 mod install;
 mod interceptor;

@@ -206,7 +206,7 @@ async fn change_and_compare(
     namespace: TestNamespace,
     changes: &[Value],
 ) {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     let _operator = EmbeddedOperator::start(&namespace);
     namespace.install(|_| ()).await;
     for change in refused() {
@@ -240,7 +240,7 @@ async fn change_and_compare(
 }
 
 async fn install_new(namespace: TestNamespace, spec: ChatSystemSpec) -> State {
-    let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    let _kubelet = FakeKubelet::start(&namespace);
     let _operator = EmbeddedOperator::start(&namespace);
     namespace.install(|system| system.spec = spec).await;
     namespace.wait_until_rolled_out().await;

@@ -2,8 +2,9 @@
 //! `chat-operator preview`.
 
 use crate::control_plane::{eventually, in_a_namespace, log_filter};
-use crate::embedded_operator::{EmbeddedOperator, OPERATOR_NAMESPACE};
+use crate::embedded_operator::OPERATOR_NAMESPACE;
 use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::with_an_operator;
 use crate::namespace::TestNamespace;
 use k8s_openapi::api::batch::v1::CronJob;
 use kube::api::{Patch, PatchParams};
@@ -122,7 +123,7 @@ async fn record_success(namespace: &TestNamespace, cron_job: &str, at: &str) {
 #[test]
 fn a_new_process_takes_over_from_one_that_was_stopped_or_killed() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let mut first = OperatorProcess::start(&namespace, "first");
         first.wait_for_response("/readyz", "ready").await;
         first.wait_for_response("/livez", "ok").await;
@@ -164,9 +165,7 @@ fn a_new_process_takes_over_from_one_that_was_stopped_or_killed() {
 
 #[test]
 fn a_preview_expects_the_operator_in_the_namespace_of_the_context() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         // The NetworkPolicy then names the operator's namespace, too.
         let metrics_from = json!([{ "podSelector": {} }]);
         let metrics_from = serde_json::from_value(metrics_from).unwrap();

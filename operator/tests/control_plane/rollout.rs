@@ -3,6 +3,7 @@
 use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::{EmbeddedOperator, OPERATOR_NAMESPACE};
 use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::{with_a_running_system, with_an_operator};
 use crate::namespace::TestNamespace;
 use crate::state::state;
 use axum::Router;
@@ -47,11 +48,7 @@ async fn versions(namespace: &TestNamespace) -> Vec<String> {
 
 #[test]
 fn a_rotated_password_replaces_the_pods_and_one_of_mysql_also_runs_a_migration() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let (before, jobs) = (
             namespace.pod_annotation("acme-api", CHECKSUM).await,
             migrations(&namespace).await,
@@ -91,7 +88,7 @@ fn a_rotated_password_replaces_the_pods_and_one_of_mysql_also_runs_a_migration()
 #[test]
 fn a_changed_secret_or_config_map_of_a_variable_replaces_the_pods() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let put_config_map = async |value: &str| {
             let map = json!({
                 "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "mine" }, "data": { "url": value },
@@ -130,12 +127,7 @@ fn a_changed_secret_or_config_map_of_a_variable_replaces_the_pods() {
 
 #[test]
 fn a_new_version_reaches_the_workers_before_the_api() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
-
+    with_a_running_system(async |namespace, kubelet| {
         kubelet.hold_pods(true);
         namespace
             .patch(json!({ "spec": { "version": "0.2.0" } }))
@@ -167,11 +159,7 @@ fn a_new_version_reaches_the_workers_before_the_api() {
 
 #[test]
 fn a_preview_says_what_is_migrated_and_restarted_and_changes_nothing() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_rolled_out().await;
+    with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         let preview = async |change: fn(&mut ChatSystemSpec)| {
             let mut system = namespace.system().await;
@@ -217,7 +205,7 @@ fn a_preview_says_what_is_migrated_and_restarted_and_changes_nothing() {
 #[test]
 fn a_preview_expects_the_signing_key_that_the_operator_would_create() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_until_rolled_out().await;
@@ -243,12 +231,7 @@ async fn make_worker_unready(namespace: &TestNamespace, conditions: Value) {
 
 #[test]
 fn only_a_new_version_of_the_api_waits_for_workers_that_are_not_ready() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
-
+    with_a_running_system(async |namespace, kubelet| {
         kubelet.hold_pods(true);
         make_worker_unready(&namespace, json!([])).await;
         namespace.wait_for_reason("Progressing", "RollingOut").await;
@@ -282,9 +265,7 @@ fn window_in_an_hour_or_two() -> MaintenanceWindow {
 
 #[test]
 fn a_new_version_waits_for_its_window_and_other_changes_do_not() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let window = window_in_an_hour_or_two();
         namespace
             .install(|system| system.spec.maintenance_window = Some(window))
@@ -314,7 +295,7 @@ fn a_new_version_waits_for_its_window_and_other_changes_do_not() {
 #[test]
 fn a_password_that_was_rotated_while_no_operator_was_running_does_not_wait_for_the_window() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         let window = window_in_an_hour_or_two();
         namespace
@@ -334,7 +315,7 @@ fn a_password_that_was_rotated_while_no_operator_was_running_does_not_wait_for_t
 #[test]
 fn a_change_that_waits_for_its_migration_does_not_wait_for_the_window_after_a_restart() {
     in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         let window = window_in_an_hour_or_two();
         namespace
@@ -349,7 +330,7 @@ fn a_change_that_waits_for_its_migration_does_not_wait_for_the_window_after_a_re
             .await;
         namespace.wait_for_reason("Progressing", "Migrating").await;
         drop((operator, kubelet));
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let _operator = EmbeddedOperator::start(&namespace);
         eventually("the pods of the API have the annotation", async || {
             let api = namespace.api::<Deployment>().get("acme-api").await.unwrap();
@@ -381,11 +362,7 @@ async fn create_pod(namespace: &TestNamespace, template: PodTemplateSpec, status
 
 #[test]
 fn failures_of_new_pods_are_reported_while_the_old_ones_are_ready() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, kubelet| {
         namespace
             .wait_for_reason("BackendsReady", "AllReachable")
             .await;
@@ -419,10 +396,8 @@ fn missing_image() -> Value {
 
 #[test]
 fn ready_says_why_the_first_migration_cannot_start() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    with_an_operator(async |namespace, kubelet| {
         kubelet.hold_jobs(true);
-        let _operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_for_reason("Ready", "Migrating").await;
         let jobs = namespace.api::<Job>().list(&ListParams::default()).await;
@@ -463,10 +438,8 @@ fn ready_says_why_the_first_migration_cannot_start() {
 
 #[test]
 fn ready_says_why_the_first_migration_fails_while_kubernetes_repeats_it() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    with_an_operator(async |namespace, kubelet| {
         kubelet.hold_jobs(true);
-        let _operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_for_reason("Ready", "Migrating").await;
         let jobs = namespace.api::<Job>().list(&ListParams::default()).await;
@@ -486,10 +459,8 @@ fn ready_says_why_the_first_migration_fails_while_kubernetes_repeats_it() {
 
 #[test]
 fn ready_quotes_the_error_of_a_program_in_a_crash_loop_without_the_value_of_a_setting() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+    with_an_operator(async |namespace, kubelet| {
         kubelet.hold_pods(true);
-        let _operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         let api = eventually("the API has a Deployment", async || {
             namespace.api::<Deployment>().get("acme-api").await.ok()
@@ -514,11 +485,7 @@ fn ready_quotes_the_error_of_a_program_in_a_crash_loop_without_the_value_of_a_se
 
 #[test]
 fn ready_says_why_pods_of_a_worker_cannot_be_created() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, kubelet| {
         kubelet.hold_pods(true);
         let refusal = json!({
             "type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "exceeded quota",
@@ -531,7 +498,7 @@ fn ready_says_why_pods_of_a_worker_cannot_be_created() {
 #[test]
 fn a_database_that_comes_back_empty_is_migrated_only_after_the_job_was_deleted() {
     in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
@@ -584,11 +551,7 @@ fn a_database_that_comes_back_empty_is_migrated_only_after_the_job_was_deleted()
 
 #[test]
 fn a_missing_image_is_reported_while_the_migration_waits_for_it() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, kubelet| {
         let before = migrations(&namespace).await;
 
         kubelet.hold_jobs(true);
@@ -619,12 +582,7 @@ fn a_missing_image_is_reported_while_the_migration_waits_for_it() {
 
 #[test]
 fn a_deleted_api_is_restored_while_the_migration_with_a_new_password_fails() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
-
+    with_a_running_system(async |namespace, kubelet| {
         kubelet.fail_jobs(true);
         namespace.put_secret("acme-mysql", "2").await;
         namespace.trigger_reconcile().await;
@@ -645,11 +603,7 @@ fn a_deleted_api_is_restored_while_the_migration_with_a_new_password_fails() {
 
 #[test]
 fn a_failed_migration_stops_the_rollout_and_keeps_the_old_version() {
-    in_a_namespace(async |namespace| {
-        let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, kubelet| {
         let before = state(&namespace).await;
 
         kubelet.fail_jobs(true);

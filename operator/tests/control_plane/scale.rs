@@ -3,6 +3,7 @@
 use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::{with_a_running_system, with_an_operator};
 use crate::interceptor::{Action, Interceptor, Operation};
 use crate::namespace::{TestNamespace, is_ready};
 use crate::rollout::migrations;
@@ -136,9 +137,7 @@ fn times_scaled(namespace: &TestNamespace) -> usize {
 
 #[test]
 fn workers_scale_with_the_backlog_and_stay_while_it_is_unknown() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let mut tasks = JoinSet::new();
         let (management, url) = FakeManagementApi::start(&mut tasks).await;
         install(&namespace, &url).await;
@@ -198,7 +197,7 @@ impl Interceptor for StatusConflicts {
 #[test]
 fn a_status_that_cannot_be_written_does_not_shorten_the_cooldown() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let mut tasks = JoinSet::new();
         let (management, url) = FakeManagementApi::start(&mut tasks).await;
         let operator = EmbeddedOperator::start(&namespace);
@@ -230,9 +229,7 @@ fn a_status_that_cannot_be_written_does_not_shorten_the_cooldown() {
 
 #[test]
 fn a_missing_url_of_the_management_api_is_reported() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let mut tasks = JoinSet::new();
         let (_, url) = FakeManagementApi::start(&mut tasks).await;
         install(&namespace, &url).await;
@@ -246,9 +243,7 @@ fn a_missing_url_of_the_management_api_is_reported() {
 
 #[test]
 fn enabling_autoscaling_starts_an_api_that_had_zero_replicas() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let api = |api: Value| json!({ "spec": { "api": api } });
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
@@ -264,11 +259,7 @@ fn enabling_autoscaling_starts_an_api_that_had_zero_replicas() {
 
 #[test]
 fn the_api_is_scaled_while_a_secret_is_missing() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         namespace.delete_secret("acme-redis").await;
         namespace
             .patch(json!({ "spec": { "api": { "replicas": 1 } } }))
@@ -293,7 +284,7 @@ impl Interceptor for Forbidden {
 #[test]
 fn a_missing_secret_is_reported_even_if_the_api_cannot_be_scaled() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
@@ -310,9 +301,7 @@ fn a_missing_secret_is_reported_even_if_the_api_cannot_be_scaled() {
 
 #[test]
 fn a_hibernating_system_has_no_pods_until_it_wakes() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let autoscaling = json!({ "minReplicas": 2, "maxReplicas": 4 });
         let autoscaling: ApiAutoscaling = serde_json::from_value(autoscaling).unwrap();
         namespace
@@ -355,7 +344,7 @@ fn a_hibernating_system_has_no_pods_until_it_wakes() {
 #[test]
 fn a_system_is_scaled_and_hibernates_even_if_the_operator_may_not_read_secrets() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let operator = EmbeddedOperator::start(&namespace);
         namespace.install(|_| ()).await;
         namespace.wait_until_ready().await;
@@ -401,7 +390,7 @@ impl Interceptor for LateEvent {
 #[test]
 fn a_rollout_is_complete_only_when_the_api_has_its_new_number_of_pods() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         let late_event = Arc::new(LateEvent::default());
         let _operator = EmbeddedOperator::start_with_interceptor(&namespace, late_event);
         namespace.install(|_| ()).await;
@@ -425,9 +414,7 @@ fn a_rollout_is_complete_only_when_the_api_has_its_new_number_of_pods() {
 
 #[test]
 fn deployments_with_a_foreign_autoscaler_are_not_scaled() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let mut tasks = JoinSet::new();
         let (management, url) = FakeManagementApi::start(&mut tasks).await;
         install(&namespace, &url).await;
@@ -469,11 +456,7 @@ fn deployments_with_a_foreign_autoscaler_are_not_scaled() {
 
 #[test]
 fn a_role_that_cannot_be_scaled_does_not_block_the_others() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        namespace.install(|_| ()).await;
-        namespace.wait_until_ready().await;
+    with_a_running_system(async |namespace, _| {
         let scaling_of_chats = json!({
             "rules": [{ "apiGroups": ["apps"], "apiVersions": ["v1"],
                 "operations": ["UPDATE"], "resources": ["deployments/scale"] }],

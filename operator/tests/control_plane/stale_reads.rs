@@ -61,7 +61,7 @@ impl Interceptor for StaleLists {
 #[test]
 fn an_operator_that_has_read_stale_lists_corrects_what_it_wrote() {
     in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+        let _kubelet = FakeKubelet::start(&namespace);
         {
             let _operator = EmbeddedOperator::start(&namespace);
             namespace.install(|_| ()).await;

@@ -1,18 +1,15 @@
 //! Changes of what a ChatApplication depends on are noticed, although the resource itself stays the same.
 
 use super::{
-    FakeChatApi, create, create_system, install_system, patch, patch_secret, secret_values,
-    wait_for_key, wait_for_reason,
+    create, create_system, patch, patch_secret, secret_values, wait_for_key, wait_for_reason,
+    with_a_chat_api,
 };
-use crate::control_plane::{eventually, in_a_namespace};
-use crate::embedded_operator::EmbeddedOperator;
-use crate::fake_kubelet::FakeKubelet;
+use crate::control_plane::eventually;
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use operator::crd::ChatApplication;
 use serde_json::json;
 use std::collections::BTreeMap;
-use tokio::task::JoinSet;
 
 /// Each is the name of the resource to which it happens.
 const CHANGES: [&str; 8] = [
@@ -28,12 +25,7 @@ const CHANGES: [&str; 8] = [
 
 #[test]
 fn changes_of_the_secret_and_of_the_application_are_undone_or_reported() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, api| {
         let mut before = BTreeMap::new();
         for name in CHANGES {
             create(&namespace, name, "Delete").await;
@@ -82,12 +74,7 @@ fn changes_of_the_secret_and_of_the_application_are_undone_or_reported() {
 
 #[test]
 fn the_secret_and_the_status_follow_the_system() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let _api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, _| {
         create(&namespace, "billing", "Retain").await;
         let (token, key) = wait_for_key(&namespace, "billing", "").await;
         let url = format!("http://acme-api.{}.svc", namespace.name);

@@ -2,11 +2,9 @@
 
 use super::{
     FakeChatApi, create, create_secret, delete_resource, install_system, patch, start_deletion,
-    wait_for_key, wait_for_reason, wait_until_deleted,
+    wait_for_key, wait_for_reason, wait_until_deleted, with_a_chat_api,
 };
-use crate::control_plane::in_a_namespace;
-use crate::embedded_operator::EmbeddedOperator;
-use crate::fake_kubelet::FakeKubelet;
+use crate::fixtures::with_an_operator;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kube::api::DeleteParams;
@@ -16,12 +14,7 @@ use tokio::task::JoinSet;
 
 #[test]
 fn an_application_is_only_deleted_if_the_policy_says_so() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, api| {
         for (policy, is_deleted) in [("Retain", false), ("Delete", true)] {
             let name = policy.to_lowercase();
             create(&namespace, &name, policy).await;
@@ -34,9 +27,7 @@ fn an_application_is_only_deleted_if_the_policy_says_so() {
 
 #[test]
 fn a_resource_without_an_application_says_why_and_has_no_finalizer() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
+    with_an_operator(async |namespace, _| {
         let expect = async |reason: &str| {
             let name = reason.to_lowercase();
             create(&namespace, &name, "Delete").await;
@@ -62,12 +53,7 @@ fn a_resource_without_an_application_says_why_and_has_no_finalizer() {
 
 #[test]
 fn a_deletion_that_waits_for_the_api_ends_with_retain_or_with_the_system() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, api| {
         for name in ["retained", "during", "after"] {
             create(&namespace, name, "Delete").await;
             wait_for_key(&namespace, name, "").await;

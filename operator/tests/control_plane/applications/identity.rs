@@ -2,9 +2,9 @@
 
 use super::{
     FakeChatApi, create, create_secret, delete_resource, install_system, rotate_key, secret_values,
-    wait_for_key, wait_for_reason,
+    wait_for_key, wait_for_reason, with_a_chat_api,
 };
-use crate::control_plane::{eventually, in_a_namespace, object_meta, with_control_plane};
+use crate::control_plane::{eventually, object_meta, with_control_plane};
 use crate::embedded_operator::EmbeddedOperator;
 use crate::fake_kubelet::FakeKubelet;
 use crate::namespace::TestNamespace;
@@ -74,12 +74,7 @@ async fn apply(namespace: &TestNamespace, name: &str, deletion_policy: &str) -> 
 
 #[test]
 fn a_resource_that_is_applied_again_or_restored_takes_over_its_application() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, api| {
         // The longest name.
         let name = &"a".repeat(200);
         let token = apply(&namespace, name, "Retain").await;
@@ -108,12 +103,7 @@ fn a_resource_that_is_applied_again_or_restored_takes_over_its_application() {
 
 #[test]
 fn a_name_whose_application_was_deleted_or_lost_gets_a_new_one_and_keeps_it() {
-    in_a_namespace(async |namespace| {
-        let _kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
-        let _operator = EmbeddedOperator::start(&namespace);
-        let mut tasks = JoinSet::new();
-        let api = FakeChatApi::start(&mut tasks, &namespace).await;
-        install_system(&namespace).await;
+    with_a_chat_api(async |namespace, api| {
         assert_eq!(apply(&namespace, "billing", "Delete").await, "token0");
         delete_with_secret(&namespace, "billing").await;
         assert_eq!(apply(&namespace, "billing", "Delete").await, "token1");
@@ -156,7 +146,7 @@ fn a_copy_with_another_name_or_namespace_takes_over_neither_the_application_nor_
         let api = FakeChatApi::default();
         let mut running = Vec::new();
         for namespace in [&namespace, &other] {
-            let kubelet = FakeKubelet::start(&namespace.admin, &namespace.name);
+            let kubelet = FakeKubelet::start(namespace);
             running.push((kubelet, EmbeddedOperator::start(namespace)));
             api.serve(&mut tasks, namespace).await;
             install_system(namespace).await;
