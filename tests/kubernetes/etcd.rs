@@ -105,8 +105,7 @@ impl Snapshot {
         system.wait_until_ready().await;
         system.wait_for_version(VERSION).await;
         let same = |now: &Result<Children, String>| now.as_ref() == Ok(&self.children);
-        let children = eventually(SOON, async || system.children(), same);
-        children
+        eventually(SOON, async || system.children(), same)
             .await
             .expect("only a successful result is accepted");
         assert_eq!(Self::of(system).spec, self.spec);
@@ -184,8 +183,9 @@ impl StoppedControlPlane {
     async fn start(self, system: &System) {
         drop(self);
         let get = ["get", "--raw=/readyz"];
-        let ready = eventually(SOON, async || system.try_kubectl(&get), Result::is_ok);
-        ready.await.expect("only a successful result is accepted");
+        eventually(SOON, async || system.try_kubectl(&get), Result::is_ok)
+            .await
+            .expect("only a successful result is accepted");
         for node in NODES {
             docker(&["exec", node, "systemctl", "restart", "kubelet"]);
         }

@@ -184,8 +184,8 @@ async fn wait_until_ready(namespace: &TestNamespace, systems: usize) {
     let mut ready = BTreeSet::new();
     let (mut max_ready, mut since) = (0, Instant::now());
     while ready.len() < systems {
-        let next = tokio::time::timeout_at((since + TIMEOUT).into(), changes.try_next());
-        let Ok(next) = next.await else {
+        let deadline = (since + TIMEOUT).into();
+        let Ok(next) = tokio::time::timeout_at(deadline, changes.try_next()).await else {
             let help = "CONTROL_PLANE_LOG=info shows the log of the operator";
             panic!("{max_ready} of {systems} are ready, and no other within {TIMEOUT:?}: {help}");
         };

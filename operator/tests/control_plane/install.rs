@@ -157,8 +157,9 @@ fn a_missing_secret_is_reported_once_and_delays_the_installation() {
         assert_eq!(events.len(), 1, "it is reported once: {events:?}");
 
         namespace.put_secret("acme-redis", "1").await;
-        let ready = tokio::time::timeout(NOTICED_SOON, namespace.wait_until_ready());
-        ready.await.expect("the new Secret is noticed soon");
+        tokio::time::timeout(NOTICED_SOON, namespace.wait_until_ready())
+            .await
+            .expect("the new Secret is noticed soon");
     });
 }
 

@@ -70,8 +70,9 @@ impl OperatorProcess {
 
     /// Status and body of the response; `None` without a response.
     pub(crate) async fn get(&self, path: &str) -> Option<(u16, String)> {
-        let response = reqwest::get(format!("{}{path}", self.admin_url));
-        let response = response.await.ok()?;
+        let response = reqwest::get(format!("{}{path}", self.admin_url))
+            .await
+            .ok()?;
         Some((response.status().as_u16(), response.text().await.ok()?))
     }
 

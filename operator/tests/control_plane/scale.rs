@@ -396,8 +396,8 @@ fn a_rollout_is_complete_only_when_the_api_has_its_new_number_of_pods() {
         namespace.install(|_| ()).await;
         namespace.wait_until_rolled_out().await;
         let before = namespace.system().await.metadata.resource_version.unwrap();
-        let changed = namespace.patch(json!({ "spec": { "api": { "replicas": 3 } } }));
-        let generation = changed.await.metadata.generation;
+        let change = json!({ "spec": { "api": { "replicas": 3 } } });
+        let generation = namespace.patch(change).await.metadata.generation;
 
         let systems = namespace.systems();
         let versions = systems.watch(&WatchParams::default(), &before).await;

@@ -134,8 +134,9 @@ impl System {
             json!({ "app.kubernetes.io/instance": "acme", "app.kubernetes.io/component": "api" });
         let broker = json!({ "app.kubernetes.io/name": "chat-trial", "app.kubernetes.io/component": "rabbitmq" });
         let api = self.node_port("e2e-api", &api, "http").await;
-        let management = self.node_port("e2e-management", &broker, "management");
-        let management = management.await;
+        let management = self
+            .node_port("e2e-management", &broker, "management")
+            .await;
         let account = self.secret_value("chat-rabbitmq", "managementUrl");
         let (account, _) = account.rsplit_once('@').expect("the URL has an account");
         Addresses {

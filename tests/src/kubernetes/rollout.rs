@@ -98,8 +98,9 @@ impl System {
             };
             !now.is_empty() && now.split_whitespace().all(equal)
         };
-        let counts = eventually(SOON, async || self.get_deployments(path), all_equal);
-        counts.await.expect(CONDITION_MET);
+        eventually(SOON, async || self.get_deployments(path), all_equal)
+            .await
+            .expect(CONDITION_MET);
     }
 
     /// The number of ready pods of a Deployment.
