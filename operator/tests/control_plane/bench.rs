@@ -55,13 +55,8 @@ struct Measurement {
 #[test]
 #[ignore = "it takes minutes; `make bench-operator`"]
 fn many_systems() {
-    let (Some(program), Some(count)) = (
-        required_env("BENCH_OPERATOR_PROGRAM"),
-        required_env("BENCH_OPERATOR_COUNT"),
-    ) else {
-        return;
-    };
-    let count: usize = count.parse().unwrap();
+    let program = required_env("BENCH_OPERATOR_PROGRAM");
+    let count: usize = required_env("BENCH_OPERATOR_COUNT").parse().unwrap();
     let mut steps: Vec<usize> = [1, 100, count]
         .into_iter()
         .filter(|step| *step <= count)

@@ -27,25 +27,19 @@ const TIMEOUT: Duration = Duration::from_secs(150);
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 const PAUSE_FACTOR: u32 = 3;
 
-/// Runs a test in its own namespace, which is deleted afterwards. Prints SKIPPED without a control plane.
+/// Runs a test in its own namespace, which is deleted afterwards.
 pub(crate) fn in_a_namespace<F: Future<Output = ()>>(test: impl FnOnce(TestNamespace) -> F) {
     with_control_plane(async |control_plane| control_plane.in_a_namespace(test).await);
 }
 
 /// Like `in_a_namespace`, but the test creates its namespaces itself, with `ControlPlane::in_a_namespace`.
 pub(crate) fn with_control_plane(test: impl AsyncFnOnce(ControlPlane)) {
-    let (Some(kubeconfig), Some(audit_log)) = (
-        required_env("CONTROL_PLANE_KUBECONFIG"),
-        required_env("CONTROL_PLANE_AUDIT"),
-    ) else {
-        return;
-    };
     // The first test in the process initializes logging; the error in all others is ignored.
     let _ = process::logging::init(&log_filter(), process::settings::LogFormat::Human);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(test(ControlPlane {
-        kubeconfig,
-        audit_log,
+        kubeconfig: required_env("CONTROL_PLANE_KUBECONFIG"),
+        audit_log: required_env("CONTROL_PLANE_AUDIT"),
     }));
 }
 
@@ -107,13 +101,9 @@ impl ControlPlane {
     clippy::disallowed_methods,
     reason = "it reads no settings of a program"
 )]
-pub(crate) fn required_env(name: &str) -> Option<String> {
+pub(crate) fn required_env(name: &str) -> String {
     let value = std::env::var(name).ok().filter(|text| !text.is_empty());
-    assert!(
-        value.is_some(),
-        "{name} is not set; `make test-control-plane` sets it"
-    );
-    value
+    value.unwrap_or_else(|| panic!("{name} is not set; `make test-control-plane` sets it"))
 }
 
 /// Calls `probe` until it returns a value. Panics after `TIMEOUT`; `expected` says what did not happen.

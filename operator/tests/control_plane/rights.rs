@@ -36,10 +36,7 @@ fn used_rights(entry: &Value) -> Vec<Right> {
 #[test]
 #[ignore = "it reads the audit log of the other tests: `make test-control-plane`"]
 fn every_right_was_used() {
-    let Some(audit_log) = required_env("CONTROL_PLANE_AUDIT") else {
-        return;
-    };
-    let log = std::fs::read_to_string(audit_log).unwrap();
+    let log = std::fs::read_to_string(required_env("CONTROL_PLANE_AUDIT")).unwrap();
     let entries = log.lines().map(|line| serde_json::from_str(line).unwrap());
     let used: BTreeSet<_> = entries
         .flat_map(|entry: Value| used_rights(&entry))
