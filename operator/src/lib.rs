@@ -13,6 +13,8 @@ mod clock;
 pub mod controller;
 pub mod crd;
 pub mod failure;
+#[cfg(test)]
+mod fixtures;
 pub mod gauges;
 pub mod kinds;
 pub mod maintenance;

@@ -49,10 +49,9 @@ mod tests {
     use super::*;
     use crate::build::build;
     use crate::crd::MaintenanceWindow;
+    use crate::fixtures::{child, ten_lines, validated};
     use crate::kinds::Kind;
-    use crate::manifest;
-    use crate::observe::child_state::{ChildId, ChildState, Facts, JobFacts};
-    use crate::validate::{Observed, Secrets, validate};
+    use crate::observe::child_state::{Facts, JobFacts};
     use std::collections::BTreeMap;
 
     const OLD_API: &str = "registry:5000/chat-api:0.1.0@sha256:1";
@@ -60,31 +59,14 @@ mod tests {
 
     /// The sample with version 0.2.0, and a window from 2 to 3 o'clock.
     fn upgraded() -> System {
-        let sample = include_str!("../../examples/ten-lines.yaml");
-        let mut resource = manifest::read(sample).unwrap().remove(0);
+        let mut resource = ten_lines();
         resource.spec.version = "0.2.0".to_owned();
         resource.spec.maintenance_window = Some(MaintenanceWindow {
             days: Vec::new(),
             start_hour: 2,
             duration_hours: 1,
         });
-        let observed = Observed {
-            secrets: Secrets::NotRead,
-            config_maps: BTreeMap::new(),
-            operator_namespace: "chat-operator".to_owned(),
-        };
-        validate(&resource, &observed).unwrap()
-    }
-
-    fn child(kind: Kind, name: String, facts: Facts) -> (ChildId, ChildState) {
-        let state = ChildState {
-            resource_version: String::new(),
-            managed_fields_hash: None,
-            applied_hash: None,
-            checksum: None,
-            facts,
-        };
-        (ChildId { kind, name }, state)
+        validated(&resource)
     }
 
     /// Deployments with these images.
@@ -99,7 +81,7 @@ mod tests {
                 ..DeploymentFacts::default()
             };
             let name = component.object_name("acme");
-            child(Kind::Deployment, name, Facts::Deployment(facts))
+            child(Kind::Deployment, &name, Facts::Deployment(facts))
         };
         Component::WITH_DEPLOYMENT.map(deployment).into()
     }
@@ -149,7 +131,7 @@ mod tests {
         };
         for (facts, expected) in [(complete, false), (running, false), (failed, true)] {
             let mut children = deployments(OLD_API, OLD_WORKER);
-            children.extend([child(Kind::Job, job.clone(), Facts::Job(facts))]);
+            children.extend([child(Kind::Job, &job, Facts::Job(facts))]);
             assert_eq!(is_waiting(&children), expected);
         }
     }

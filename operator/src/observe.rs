@@ -214,6 +214,7 @@ pub async fn read_body(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures::ten_lines;
 
     fn secret(uid: &str, resource_version: &str, password: &str) -> Secret {
         let mut secret = Secret::default();
@@ -245,8 +246,7 @@ mod tests {
 
     #[test]
     fn the_parts_of_the_brokers_url_describe_its_management_api_too() {
-        let sample = include_str!("../../examples/ten-lines.yaml");
-        let mut spec = crate::manifest::read(sample).unwrap().remove(0).spec;
+        let mut spec = ten_lines().spec;
         spec.rabbitmq.management_url_secret_ref = spec.rabbitmq.url_secret_ref.clone();
         let parts = [
             ("host", "rabbit"),

@@ -65,13 +65,12 @@ pub async fn create(client: &Client, resource: &ChatSystem) -> Result<(), kube::
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest;
+    use crate::fixtures::ten_lines;
     use crate::validate::complete_spec;
 
     #[test]
     fn a_secret_is_created_only_if_pods_need_it_and_the_specification_names_none() {
-        let sample = include_str!("../../examples/ten-lines.yaml");
-        let mut resource = manifest::read(sample).unwrap().remove(0);
+        let mut resource = ten_lines();
         let facts = SecretFacts {
             checksums: BTreeMap::new(),
             url_problems: BTreeMap::new(),

@@ -137,11 +137,11 @@ fn has_name_of(owner: &OwnerReference, resource: &ChatApplication) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures::ten_lines;
     use serde_json::json;
 
     fn build(resource: &ChatApplication, existing: Option<Secret>, new: Credentials) -> Secret {
-        let sample = include_str!("../../../examples/ten-lines.yaml");
-        let system = crate::manifest::read(sample).unwrap().remove(0);
+        let system = ten_lines();
         super::build(resource, &system, existing, new)
     }
 

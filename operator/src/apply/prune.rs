@@ -124,21 +124,12 @@ fn ended_at(state: &ChildState) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures::state;
 
     fn child(kind: Kind, name: &str) -> ChildId {
         ChildId {
             kind,
             name: name.to_owned(),
-        }
-    }
-
-    fn state(facts: Facts) -> ChildState {
-        ChildState {
-            resource_version: String::new(),
-            managed_fields_hash: None,
-            applied_hash: None,
-            checksum: None,
-            facts,
         }
     }
 

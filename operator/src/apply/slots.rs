@@ -94,22 +94,14 @@ pub fn has_other_secrets(objects: &Objects, children: &ChildStates) -> bool {
 mod tests {
     use super::*;
     use crate::build::build;
+    use crate::fixtures::{ten_lines, validated};
     use crate::kinds::Kind;
-    use crate::manifest;
     use crate::observe::child_state::{ChildId, DeploymentFacts};
-    use crate::validate::{Observed, Secrets, validate};
     use std::collections::BTreeMap;
 
     #[test]
     fn deployments_are_outdated_if_another_document_was_applied_last() {
-        let sample = include_str!("../../../examples/ten-lines.yaml");
-        let resource = manifest::read(sample).unwrap().remove(0);
-        let observed = Observed {
-            secrets: Secrets::NotRead,
-            config_maps: BTreeMap::new(),
-            operator_namespace: "chat-operator".to_owned(),
-        };
-        let objects = build(&validate(&resource, &observed).unwrap());
+        let objects = build(&validated(&ten_lines()));
         let mut children = BTreeMap::new();
         for document in objects.documents() {
             let desired = DesiredChild::new(&document);

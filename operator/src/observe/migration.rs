@@ -259,6 +259,7 @@ fn exit_failure(container: &ContainerStateTerminated) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures::child;
 
     fn terminated(exit_code: i32, message: &str) -> ContainerStateTerminated {
         ContainerStateTerminated {
@@ -331,20 +332,10 @@ mod tests {
     fn a_migration_with_the_same_checksum_replaces_one_that_another_operator_would_build() {
         let second = |second| Timestamp::from_second(second).ok();
         let completed = |name: &str, checksum: &str, at: i64| {
-            let job = ChildId {
-                kind: Kind::Job,
-                name: name.to_owned(),
-            };
-            let state = ChildState {
-                resource_version: String::new(),
-                managed_fields_hash: None,
-                applied_hash: None,
-                checksum: Some(checksum.to_owned()),
-                facts: Facts::Job(JobFacts::Complete {
-                    at: second(at),
-                    message: String::new(),
-                }),
-            };
+            let (at, message) = (second(at), String::new());
+            let facts = Facts::Job(JobFacts::Complete { at, message });
+            let (job, mut state) = child(Kind::Job, name, facts);
+            state.checksum = Some(checksum.to_owned());
             (job, state)
         };
         let mut desired = Job::default();
@@ -367,20 +358,7 @@ mod tests {
     #[test]
     fn a_migration_runs_again_ten_minutes_after_a_failure_or_after_another_migration() {
         let second = |second| Timestamp::from_second(second).unwrap();
-        let job = |name: &str, facts: JobFacts| {
-            let job = ChildId {
-                kind: Kind::Job,
-                name: name.to_owned(),
-            };
-            let state = ChildState {
-                resource_version: String::new(),
-                managed_fields_hash: None,
-                applied_hash: None,
-                checksum: None,
-                facts: Facts::Job(facts),
-            };
-            (job, state)
-        };
+        let job = |name: &str, facts: JobFacts| child(Kind::Job, name, Facts::Job(facts));
         let complete = |at: i64| JobFacts::Complete {
             at: Some(second(at)),
             message: String::new(),

@@ -56,13 +56,12 @@ fn migrate_again(system: &ChatSystem) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest;
+    use crate::fixtures::ten_lines;
     use model::error::Error;
 
     #[test]
     fn a_database_that_answers_without_the_right_tables_has_its_own_reasons() {
-        let sample = include_str!("../../../examples/ten-lines.yaml");
-        let system = manifest::read(sample).unwrap().remove(0);
+        let system = ten_lines();
         let too_new = Error::SchemaTooNew {
             schema: 9,
             program: 2,

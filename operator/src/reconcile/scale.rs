@@ -184,36 +184,25 @@ fn is_paused_without_pods(resource: &ChatSystem, children: &ChildStates) -> bool
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest;
-    use crate::observe::child_state::{ChildState, DeploymentFacts, Facts};
+    use crate::fixtures::{child, ten_lines};
+    use crate::observe::child_state::{DeploymentFacts, Facts};
 
     #[test]
     fn a_paused_system_gets_workers_only_if_it_has_pods() {
-        let sample = include_str!("../../../examples/ten-lines.yaml");
-        let mut resource = manifest::read(sample).unwrap().remove(0);
+        let mut resource = ten_lines();
         resource.spec.paused = true;
         let with_api_pods = |api_pods: i32| {
             let deployment = |component: Component| {
-                let child = ChildId {
-                    kind: Kind::Deployment,
-                    name: component.object_name("acme"),
+                let desired = if component == Component::Api {
+                    api_pods
+                } else {
+                    0
                 };
-                let facts = DeploymentFacts {
-                    desired: if component == Component::Api {
-                        api_pods
-                    } else {
-                        0
-                    },
+                let facts = Facts::Deployment(DeploymentFacts {
+                    desired,
                     ..DeploymentFacts::default()
-                };
-                let state = ChildState {
-                    resource_version: String::new(),
-                    managed_fields_hash: None,
-                    applied_hash: None,
-                    checksum: None,
-                    facts: Facts::Deployment(facts),
-                };
-                (child, state)
+                });
+                child(Kind::Deployment, &component.object_name("acme"), facts)
             };
             let children = Component::WITH_DEPLOYMENT.map(deployment);
             is_paused_without_pods(&resource, &children.into())

@@ -3,19 +3,17 @@
 use super::*;
 use crate::crd::{ChatSystemSpec, HttpRoute, ParentReference};
 use crate::failure::SCHEMA_MISSING;
-use crate::manifest;
+use crate::fixtures::ten_lines;
 use crate::observe::child_state::DeploymentFacts;
 use crate::scaling::ScalingReason;
 use crate::validate::{self, InvalidField};
-
-const SAMPLE: &str = include_str!("../../../examples/ten-lines.yaml");
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_800_000_000 + second).unwrap()
 }
 
 fn resource(change: impl FnOnce(&mut ChatSystemSpec)) -> ChatSystem {
-    let mut resource = manifest::read(SAMPLE).unwrap().remove(0);
+    let mut resource = ten_lines();
     resource.metadata.generation = Some(3);
     change(&mut resource.spec);
     resource
