@@ -106,7 +106,8 @@ spec:
 - name: {{ include "chat-system.volumeName" . }}
   projected:
     # Readable for every user, because the user of the pod depends on the cluster. The pod has only one.
-    defaultMode: 0444
+    # 0444, in decimal because YAML 1.1 and 1.2 read a leading zero differently.
+    defaultMode: 292
     sources:
       {{- range include "chat-system.secrets" . | fromYamlArray }}
       - secret: {name: {{ .name }}, items: [{key: {{ .key }}, path: {{ .path }}}]}
