@@ -75,7 +75,7 @@ async fn drain(embedded: &Embedded, rows: usize) -> Result<f64> {
     let commands: Vec<Command> = (0..rows as u64)
         .map(|index| {
             let key = message_key(tenant.app().get(), index % CHATS + 1, index / CHATS + 1)?;
-            create_message(key, &text.sentence())
+            Ok(create_message(key, &text.sentence()))
         })
         .collect::<Result<_>>()?;
     let start = Instant::now();

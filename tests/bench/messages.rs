@@ -1,8 +1,9 @@
 //! Messages that bypass the API: as commands for a worker, and as rows for a database.
 
 use anyhow::{Context, Result};
-use model::command::{Command, CreateMessage};
-use model::{AppId, ChatKey, Content, MessageKey, Number, Uid, clock};
+use model::command::Command;
+use model::testing::text_message;
+use model::{AppId, ChatKey, MessageKey, Number, Uid, clock};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, Database, Encode, Type};
 
@@ -28,20 +29,10 @@ pub(crate) fn message_key(app: i64, chat: u64, number: u64) -> Result<MessageKey
     Ok(chat.message(number_of(number)?))
 }
 
-pub(crate) fn create_message(key: MessageKey, content: &str) -> Result<Command> {
+pub(crate) fn create_message(key: MessageKey, content: &str) -> Command {
     let now = clock::now();
-    Ok(Command::CreateMessage(CreateMessage {
-        retried: false,
-        key,
-        uid: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
-        fingerprint: None,
-        content: Content::parse(content).ok().context("invalid content")?,
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: now,
-        accepted_at: now,
-    }))
+    let uid = Uid::from_time(now, u128::from_be_bytes(clock::random_bytes()));
+    Command::CreateMessage(text_message(key, uid, content, now))
 }
 
 /// The SQL that inserts this number of messages.

@@ -3,11 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use adapters::sql::SqlStore;
-use model::command::{Command, CreateChat, CreateMessage, Queue};
+use model::command::{Command, CreateChat, Queue};
 use model::rows::CommandOutcome;
-use model::{
-    Access, AppId, ChatKey, Content, KeyId, KeyRecord, Millis, Name, Number, Token, Uid, clock,
-};
+use model::testing::text_message;
+use model::{Access, AppId, ChatKey, KeyId, KeyRecord, Millis, Name, Number, Token, Uid, clock};
 use ops::persist::{self, CommandResult};
 use ports::{Applications, NewApplication};
 
@@ -107,16 +106,7 @@ fn create_chat(key: ChatKey) -> Command {
 }
 
 fn create_message(chat: ChatKey, number: u64, text: &str) -> Command {
-    Command::CreateMessage(CreateMessage {
-        retried: false,
-        key: chat.message(Number::new(number).unwrap()),
-        uid: Uid::from_digest(clock::random_bytes()),
-        fingerprint: None,
-        content: Content::parse(text).unwrap(),
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: Millis::new(0),
-        accepted_at: Millis::new(0),
-    })
+    let key = chat.message(Number::new(number).unwrap());
+    let uid = Uid::from_digest(clock::random_bytes());
+    Command::CreateMessage(text_message(key, uid, text, Millis::new(0)))
 }

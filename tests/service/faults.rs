@@ -11,7 +11,7 @@ use axum::Router;
 use http::Method;
 use model::command::{Command, CreateChat, DeleteChat, Envelope, Origin};
 use model::error::{Error, Result};
-use model::{ChatKey, Content, GapCause, Number, Scope, State, Token, Uid};
+use model::{ChatKey, Content, FixedFields, GapCause, Number, Scope, State, Token, Uid};
 use ops::persist::{self, CommandResult};
 use ops::{Credential, NewMessage, Ops};
 use ports::{ApplicationRecord, ApplicationRecords, Numbers, Ports, Publisher, Slot};
@@ -346,9 +346,8 @@ async fn a_create_that_times_out_reports_whether_it_may_be_stored() {
         let tenant = ops.authenticate(&system.token, Credential::Open).await;
         let new = NewMessage {
             content: Content::parse("x").unwrap(),
-            author: None,
             metadata: None,
-            reply_to: None,
+            fixed: FixedFields::default(),
             created_at: None,
         };
         let origin = Origin {

@@ -17,7 +17,7 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use model::{Content, InvalidValue, Number, TenantId};
+use model::{Content, FixedFields, InvalidValue, Number, TenantId};
 use ops::{MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
 use serde_json::{Value, json};
@@ -42,11 +42,13 @@ impl RequestBody for NewMessage {
         accept_aliases_of_content(fields);
         let message = Self {
             content: fields.optional("content").unwrap_or_else(Content::none),
-            author: fields.optional("author"),
             metadata: fields.optional("metadata"),
-            reply_to: fields
+fixed: FixedFields {
+author: fields.optional("author"),
+reply_to: fields
                 .about("The number of a message of this chat; the message need not exist.")
                 .optional("reply_to"),
+},
             created_at: fields
                 .about("For imports. At most five minutes in the future, which becomes the current time.")
                 .optional("created_at"),

@@ -6,6 +6,7 @@
 //! upsert only to add to a number (`Dialect::or_add_to_count`): a SELECT or a `Conflict` shows which rows exist.
 
 mod applications;
+mod bind;
 mod change_log;
 mod changes;
 mod decode;
@@ -24,6 +25,7 @@ mod pool;
 mod purge;
 mod reader;
 mod restore;
+mod rows;
 mod schema;
 mod sequences;
 #[cfg(feature = "embedded")]

@@ -5,8 +5,8 @@
 //! Only adapters whose queue is outside the process need `encode` and `decode`.
 
 use crate::{
-    AppId, Author, ChatKey, Content, Fingerprint, IfMatch, MessageKey, Metadata, Millis, Name,
-    Number, Rev, Uid,
+    AppId, ChatKey, Content, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata, Millis, Name,
+    Rev, Uid,
 };
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
@@ -104,11 +104,8 @@ pub struct CreateMessage {
     pub fingerprint: Option<Fingerprint>,
     pub content: Content,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub author: Option<Author>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Metadata>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reply_to: Option<Number>,
+    pub fixed: FixedFields,
     /// The creation time that an import specified; otherwise equal to `accepted_at`.
     pub created_at: Millis,
     pub accepted_at: Millis,

@@ -8,6 +8,7 @@ pub mod clock;
 pub mod command;
 pub mod endpoint;
 pub mod error;
+mod fixed_fields;
 mod ids;
 mod metadata;
 mod network;
@@ -24,6 +25,7 @@ mod webhooks;
 pub use changes::{
     Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Signal, SignalKind,
 };
+pub use fixed_fields::FixedFields;
 pub use ids::{
     AppId, ChatKey, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis, Number, Rev, Scope,
     TenantId, Token, Uid,

@@ -1,8 +1,9 @@
 //! The objects that clients see: applications and their keys, chats, messages, members and gaps.
 
+use crate::FixedFields;
 use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
-use crate::text::{Author, Content, Name, User};
+use crate::text::{Content, Name, User};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
 
@@ -106,9 +107,8 @@ pub struct Message {
     pub uid: Uid,
     pub chat: Number,
     pub content: Content,
-    pub author: Option<Author>,
     pub metadata: Option<Metadata>,
-    pub reply_to: Option<Number>,
+    pub fixed: FixedFields,
     pub rev: Rev,
     pub field_revs: FieldRevs,
     pub created_at: Millis,
@@ -118,6 +118,16 @@ pub struct Message {
 }
 
 impl Message {
+    /// The size of a message with these fields, as quotas count it.
+    pub fn text_bytes(
+        content: Option<&Content>,
+        metadata: Option<&Metadata>,
+        fixed: &FixedFields,
+    ) -> usize {
+        let editable = [content.map(Content::as_str), metadata.map(Metadata::as_str)];
+        text_bytes(editable) + text_bytes(fixed.texts())
+    }
+
     /// Whether a message with this content and metadata would be empty. Such a message is refused.
     pub fn would_be_empty(content: &Content, metadata: Option<&Metadata>) -> bool {
         content.is_blank() && metadata.is_none_or(Metadata::is_empty)

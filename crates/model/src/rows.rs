@@ -8,8 +8,8 @@
 //! names the number under which the message is stored, in the same chat.
 
 use crate::{
-    AppId, Author, Change, ChatKey, Content, FieldRevs, Fingerprint, MessageKey, Metadata, Millis,
-    Name, Number, Rev, State, Uid, text_bytes,
+    AppId, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
+    MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::{AddAssign, Sub};
@@ -39,12 +39,11 @@ pub struct MessageRow {
     pub uid: Option<Uid>,
     /// Only set if the create had an idempotency key.
     pub fingerprint: Option<Fingerprint>,
-    pub author: Option<Author>,
     pub content: Option<Content>,
     pub content_rev: Rev,
     pub metadata: Option<Metadata>,
     pub metadata_rev: Rev,
-    pub reply_to: Option<Number>,
+    pub fixed: FixedFields,
     pub state: State,
     pub rev: Rev,
     pub created_at: Millis,
@@ -54,6 +53,41 @@ pub struct MessageRow {
 }
 
 impl ChatRow {
+    pub fn stub(key: ChatKey, at: Millis) -> Self {
+        Self {
+            key,
+            uid: None,
+            fingerprint: None,
+            name: None,
+            name_rev: Rev::CREATED,
+            metadata: None,
+            metadata_rev: Rev::CREATED,
+            state: State::Live,
+            rev: Rev::CREATED,
+            created_at: at,
+            updated_at: at,
+        }
+    }
+
+    /// A live chat as a reader sees it; `None` for stubs and deleted ones.
+    pub fn into_live(self, messages_count: u64) -> Option<Chat> {
+        let field_revs = self.field_revs();
+        let (Some(uid), State::Live) = (self.uid, self.state) else {
+            return None;
+        };
+        Some(Chat {
+            number: self.key.number,
+            uid,
+            name: self.name,
+            metadata: self.metadata,
+            messages_count,
+            rev: self.rev,
+            field_revs,
+            created_at: self.created_at,
+            updated_at: self.updated_at,
+        })
+    }
+
     pub fn is_live(&self) -> bool {
         self.uid.is_some() && self.state == State::Live
     }
@@ -79,6 +113,48 @@ impl ChatRow {
 }
 
 impl MessageRow {
+    pub fn stub(key: MessageKey, at: Millis) -> Self {
+        Self {
+            key,
+            alias_of: None,
+            uid: None,
+            fingerprint: None,
+            content: None,
+            content_rev: Rev::CREATED,
+            metadata: None,
+            metadata_rev: Rev::CREATED,
+            fixed: FixedFields::UNKNOWN,
+            state: State::Live,
+            rev: Rev::CREATED,
+            created_at: at,
+            accepted_at: at,
+            stored_at: at,
+            updated_at: at,
+        }
+    }
+
+    /// A live message as a reader sees it; `None` for stubs and deleted ones.
+    pub fn into_live(self) -> Option<Message> {
+        let field_revs = self.field_revs();
+        let (Some(uid), Some(content), State::Live) = (self.uid, self.content, self.state) else {
+            return None;
+        };
+        Some(Message {
+            number: self.key.number,
+            uid,
+            chat: self.key.chat.number,
+            content,
+            metadata: self.metadata,
+            fixed: self.fixed,
+            rev: self.rev,
+            field_revs,
+            created_at: self.created_at,
+            stored_at: self.stored_at,
+            accepted_at: self.accepted_at,
+            updated_at: self.updated_at,
+        })
+    }
+
     pub fn field_revs(&self) -> FieldRevs {
         FieldRevs {
             text: self.content_rev,
@@ -95,11 +171,7 @@ impl MessageRow {
     }
 
     pub fn text_bytes(&self) -> usize {
-        text_bytes([
-            self.author.as_ref().map(Author::as_str),
-            self.content.as_ref().map(Content::as_str),
-            self.metadata.as_ref().map(Metadata::as_str),
-        ])
+        Message::text_bytes(self.content.as_ref(), self.metadata.as_ref(), &self.fixed)
     }
 
     /// What this row adds to the count of its chat.

@@ -1,6 +1,7 @@
 //! Values for tests, and input for parsers that is broken, newer or hostile.
 
-use crate::{AppId, TenantId};
+use crate::command::CreateMessage;
+use crate::{AppId, Content, FixedFields, MessageKey, Millis, TenantId, Uid};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -61,4 +62,19 @@ fn replace(bytes: &mut Vec<u8>, place: Index, replacement: Vec<u8>) {
     let start = before.map_or(0, |before| before + 1);
     let end = after.map_or(bytes.len(), |after| place + after);
     bytes.splice(start..end, replacement);
+}
+
+/// The create of a message that has only a text and no idempotency key.
+pub fn text_message(key: MessageKey, uid: Uid, text: &str, accepted_at: Millis) -> CreateMessage {
+    CreateMessage {
+        key,
+        uid,
+        fingerprint: None,
+        content: Content::parse(text).expect("the text is valid"),
+        metadata: None,
+        fixed: FixedFields::default(),
+        created_at: accepted_at,
+        accepted_at,
+        retried: false,
+    }
 }

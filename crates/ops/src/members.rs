@@ -104,21 +104,19 @@ impl Ops {
         user: &User,
     ) -> Result<bool> {
         let message = self.message(tenant, chat, message, AUTHOR_WAIT);
-        let author = message.await?.stored()?.author;
+        let author = message.await?.stored()?.fixed.author;
         Ok(author == Some(Author::from(user)))
     }
 }
 
 impl NewMessage {
     /// The message as the user sends it, whatever author it names. Only the application can import old messages.
-    pub fn by_user(self, user: &User) -> Result<Self> {
+    pub fn by_user(mut self, user: &User) -> Result<Self> {
         if self.created_at.is_some() {
             let problem = InvalidValue::new("needs the application's key", "leave it out");
             return Err(Error::invalid("created_at", problem));
         }
-        Ok(Self {
-            author: Some(user.into()),
-            ..self
-        })
+        self.fixed.author = Some(user.into());
+        Ok(self)
     }
 }

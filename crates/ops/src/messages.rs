@@ -8,10 +8,11 @@ use crate::{MaybeStored, Ops};
 use model::command::{Command, CreateMessage, DeleteMessage, EditMessage, Origin};
 use model::error::{Error, Result};
 use model::{
-    Accepted, AppId, Author, ChatKey, Content, IdempotencyKey, InvalidValue, Message, Metadata,
-    Millis, Number, Rev, Scope, TenantId, Usage, clock, text_bytes,
+    Accepted, AppId, ChatKey, Content, FixedFields, IdempotencyKey, InvalidValue, Message,
+    Metadata, Millis, Number, Rev, Scope, TenantId, Usage, clock, text_bytes,
 };
 use ports::{MessagePage, Window};
+use serde::Serialize;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -22,13 +23,17 @@ const MAX_CLOCK_LEAD_MS: i64 = 5 * 60 * 1_000;
 /// other groups to others.
 static EMPTYING: [Semaphore; 32] = [const { Semaphore::const_new(4) }; 32];
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Its JSON is the fingerprint of the request. Absent fields are left out, so that a field can be
+/// added without changing the fingerprints of earlier requests.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NewMessage {
     pub content: Content,
-    pub author: Option<Author>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Metadata>,
-    pub reply_to: Option<Number>,
-    /// The original time of an imported message. A time that is up to five minutes in the future becomes the current one.
+    pub fixed: FixedFields,
+    /// The original time of an imported message. A time that is up to five minutes in the future
+    /// becomes the current one.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Millis>,
 }
 
@@ -67,11 +72,12 @@ impl Ops {
         origin: Origin,
     ) -> Result<Accepted> {
         let accepted_at = clock::now();
+        // With the time that was sent, not the one that is stored, which differs between retries.
+        let fingerprint = fingerprint(key.as_ref(), &new);
         let NewMessage {
             content,
-            author,
             metadata,
-            reply_to,
+            fixed,
             created_at,
         } = new;
         let latest = accepted_at.plus(MAX_CLOCK_LEAD_MS);
@@ -83,19 +89,11 @@ impl Ops {
             return Err(Error::invalid("created_at", problem));
         }
         let uid = self.uid(tenant, "message", &[chat], key.as_ref()).await?;
-        // With the time that was sent, not the one that is stored, which differs between retries.
-        let fields = (&content, &author, &metadata, reply_to, created_at);
-        let fingerprint = fingerprint(key.as_ref(), &fields);
         let stored = match key {
             Some(_) => self.ports.reader.message_by_uid(tenant, uid).await?,
             None => None,
         };
         let chat = tenant.app().chat(chat);
-        let texts = [
-            Some(content.as_str()),
-            author.as_ref().map(Author::as_str),
-            metadata.as_ref().map(Metadata::as_str),
-        ];
         let request = NumberRequest {
             tenant,
             scope: Scope::Messages(chat),
@@ -103,7 +101,7 @@ impl Ops {
             fingerprint,
             adds: Usage {
                 messages: 1,
-                bytes: text_bytes(texts) as u64,
+                bytes: Message::text_bytes(Some(&content), metadata.as_ref(), &fixed) as u64,
             },
             origin,
         };
@@ -114,9 +112,8 @@ impl Ops {
                 uid,
                 fingerprint,
                 content,
-                author,
                 metadata,
-                reply_to,
+                fixed,
                 created_at: created_at.map_or(accepted_at, |sent| sent.min(accepted_at)),
                 accepted_at,
             })

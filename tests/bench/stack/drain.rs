@@ -59,7 +59,7 @@ pub(crate) async fn measure(
         progress(&format!("drain, round {}: filling", round + 1));
         let creates = (round * messages..(round + 1) * messages).map(|index| {
             let key = message_key(app, index % CHATS + 1, index / CHATS + 1)?;
-            create_message(key, &text.sentence())
+            Ok(create_message(key, &text.sentence()))
         });
         let creates: Vec<Command> = creates.collect::<Result<_>>()?;
         publisher.publish(creates.into_iter()).await?;

@@ -4,6 +4,7 @@ use super::rows::{NOW, Row};
 use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
+use model::testing::text_message;
 use model::{
     AppId, ChatKey, Content, FieldRevs, IfMatch, MessageKey, Metadata, Name, Number, Rev, Uid,
 };
@@ -52,16 +53,9 @@ pub(super) fn delete_chat(rev: u8) -> Command {
 /// Always the same message, whatever its number.
 pub(super) fn create_message(number: u8) -> Command {
     Command::CreateMessage(CreateMessage {
-        retried: false,
-        key: message(number),
-        uid: uid(2),
-        fingerprint: None,
-        content: content(CREATED),
-        author: None,
         metadata: Some(metadata(CREATED)),
-        reply_to: None,
-        created_at: NOW,
-        accepted_at: NOW,
+        content: content(CREATED),
+        ..text_message(message(number), uid(2), "-", NOW)
     })
 }
 

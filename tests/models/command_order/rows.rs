@@ -248,22 +248,15 @@ impl Row {
 
     fn to_message(self, number: u8) -> MessageRow {
         MessageRow {
-            key: commands::message(number),
             alias_of: (self.alias_of != 0).then(|| commands::number(self.alias_of)),
             uid: self.created.then(|| commands::uid(2)),
-            fingerprint: None,
-            author: None,
             content: (self.text != 0).then(|| commands::content(self.text)),
             content_rev: Rev::from_stored(self.text_rev.into()),
             metadata: (self.metadata != 0).then(|| commands::metadata(self.metadata)),
             metadata_rev: Rev::from_stored(self.metadata_rev.into()),
-            reply_to: None,
             state: self.state(),
             rev: Rev::from_stored(self.rev.into()),
-            created_at: NOW,
-            accepted_at: NOW,
-            stored_at: NOW,
-            updated_at: NOW,
+            ..MessageRow::stub(commands::message(number), NOW)
         }
     }
 

@@ -9,7 +9,7 @@ use adapters::memory::queue::MemoryQueue;
 use async_trait::async_trait;
 use model::command::Origin;
 use model::error::{Error, Result};
-use model::{Access, Content, Name, Number, Quota, TenantId, Token};
+use model::{Access, Content, FixedFields, Name, Number, Quota, TenantId, Token};
 use ops::{Credential, NewMessage, Ops};
 use ports::{ApplicationRecord, ApplicationRecords, Ports};
 use secrecy::{ExposeSecret, SecretString};
@@ -161,9 +161,8 @@ pub(crate) async fn a_new_quota_applies_to_the_next_request_in_every_process(
         assert!(application.accepts_its_key(&one).await);
         let message = NewMessage {
             content: Content::parse("text").expect("the text is valid"),
-            author: None,
             metadata: None,
-            reply_to: None,
+            fixed: FixedFields::default(),
             created_at: None,
         };
         let (tenant, origin) = (application.tenant, Origin::default());

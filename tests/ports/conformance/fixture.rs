@@ -8,6 +8,7 @@ use model::command::{
 };
 use model::error::{Error, Result};
 use model::rows::CommandOutcome;
+use model::testing::text_message;
 use model::{
     Access, AppId, ChatKey, Content, Fingerprint, IfMatch, KeyId, KeyRecord, Message, MessageKey,
     Millis, Name, Number, Rev, TenantId, Token, Uid, Usage,
@@ -272,16 +273,8 @@ pub(super) fn create_chat(key: ChatKey) -> CreateChat {
 
 pub(super) fn create_message(key: MessageKey, text: &str) -> CreateMessage {
     CreateMessage {
-        retried: false,
-        key,
-        uid: new_uid(),
         fingerprint: Some(Fingerprint::of(&[text.as_bytes()])),
-        content: content(text),
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: NOW,
-        accepted_at: NOW,
+        ..text_message(key, new_uid(), text, NOW)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::fixture::{Store, Tenant, create_message, delete_chat, edit_message, number, retry};
 use futures::future::join_all;
-use model::command::{Command, CreateMessage};
+use model::command::Command;
 use model::error::Error;
 use model::{Author, Change, ChangeKind, EventId, Member, MemberChat, Number, Page, User};
 
@@ -145,10 +145,8 @@ async fn mark_read(tenant: &Tenant, chat: u64, name: &str, through: u64) -> Opti
 
 /// Stores a message by this author.
 async fn write(tenant: &Tenant, message: u64, author: Option<&str>) {
-    let create = CreateMessage {
-        author: author.map(|name| Author::parse(name).expect("the name is valid")),
-        ..create_message(tenant.message(1, message), "text")
-    };
+    let mut create = create_message(tenant.message(1, message), "text");
+    create.fixed.author = author.map(|name| Author::parse(name).expect("the name is valid"));
     tenant.execute([Command::CreateMessage(create)]).await;
 }
 

@@ -15,7 +15,7 @@ use model::command::{Command, CreateChat, CreateMessage, EditChat};
 use model::rows::CommandOutcome::{
     self, Aliased, Applied, Filled, New, PreconditionFailed, Same, Unchanged,
 };
-use model::{Author, Chat, Content, FieldRevs, IfMatch, Message, Metadata, Name, Rev};
+use model::{Author, Chat, Content, FieldRevs, FixedFields, IfMatch, Message, Metadata, Name, Rev};
 use ports::Lookup;
 
 pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
@@ -30,11 +30,13 @@ pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
     for (n, text) in texts.into_iter().chain([long.as_str()]).enumerate() {
         let n = n as u64 + 1;
         let create = CreateMessage {
-            author: n
-                .is_multiple_of(2)
-                .then(|| Author::parse("Ödön 🚀").expect("the author is valid")),
             metadata: Some(Metadata::parse(r#"{"b":[1,{"a":"'"}],"a":null}"#).expect("JSON")),
-            reply_to: (n > 1).then(|| number(n - 1)),
+            fixed: FixedFields {
+                author: n
+                    .is_multiple_of(2)
+                    .then(|| Author::parse("Ödön 🚀").expect("the author is valid")),
+                reply_to: (n > 1).then(|| number(n - 1)),
+            },
             created_at: NOW.plus(-1_000),
             accepted_at: NOW.plus(3),
             ..create_message(tenant.message(1, n), text)
@@ -49,9 +51,8 @@ pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
             uid: create.uid,
             chat: number(1),
             content: create.content,
-            author: create.author,
             metadata: create.metadata,
-            reply_to: create.reply_to,
+            fixed: create.fixed,
             rev: Rev::CREATED,
             field_revs: FieldRevs::default(),
             created_at: create.created_at,
@@ -74,7 +75,10 @@ pub(crate) async fn any_text_reads_back_unchanged(store: Store) {
         creates.push(CreateMessage {
             // Invalid texts are rejected before they reach a store, so `-` replaces them here.
             content: Content::parse(text).unwrap_or_else(|_| content("-")),
-            author: Author::parse(author).ok(),
+            fixed: FixedFields {
+                author: Author::parse(author).ok(),
+                ..FixedFields::default()
+            },
             metadata: Metadata::parse(object).ok(),
             ..create_message(tenant.message(1, n), "-")
         });
@@ -83,8 +87,8 @@ pub(crate) async fn any_text_reads_back_unchanged(store: Store) {
     tenant.execute(commands).await;
     for create in creates {
         let stored = expect_live(tenant.read(1, create.key.number.get()).await);
-        let read = (stored.content, stored.author, stored.metadata);
-        assert_eq!(read, (create.content, create.author, create.metadata));
+        let read = (stored.content, stored.metadata, stored.fixed);
+        assert_eq!(read, (create.content, create.metadata, create.fixed));
     }
 }
 

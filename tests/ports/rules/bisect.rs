@@ -4,10 +4,11 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::memory_rows::{ApplyOutcome, MemoryRows, REFUSED_CONTENT};
-use model::command::{Command, CreateMessage, Queue};
+use model::command::{Command, Queue};
 use model::error::Error;
 use model::rows::CommandOutcome;
-use model::{AppId, ChatKey, Content, Millis, Number, Uid};
+use model::testing::text_message;
+use model::{AppId, ChatKey, Millis, Number, Uid};
 use ops::persist::{CommandResult, store};
 use proptest::prelude::*;
 
@@ -22,18 +23,9 @@ fn create_message(n: u64, text: &str) -> Command {
         app: AppId::from_stored(APP),
         number: Number::new(1).unwrap(),
     };
-    Command::CreateMessage(CreateMessage {
-        retried: false,
-        key: chat.message(Number::new(n).unwrap()),
-        uid: Uid::from_digest(u128::from(n).to_be_bytes()),
-        fingerprint: None,
-        content: Content::parse(text).unwrap(),
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: Millis::new(0),
-        accepted_at: Millis::new(0),
-    })
+    let key = chat.message(Number::new(n).unwrap());
+    let uid = Uid::from_digest(u128::from(n).to_be_bytes());
+    Command::CreateMessage(text_message(key, uid, text, Millis::new(0)))
 }
 
 fn batch(size: u64, refused: &[usize]) -> Vec<Command> {

@@ -3,9 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use adapters::sql::{SqlStore, open_sqlite};
-use model::command::{Command, CreateMessage, Queue};
+use model::command::{Command, Queue};
+use model::testing::text_message;
 use model::{
-    Access, AppId, ChatKey, Content, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Token, Uid,
+    Access, AppId, ChatKey, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Token, Uid,
 };
 use ops::{index, persist};
 use ports::{Applications, IndexDocument, IndexEntry, IndexWrite, NewApplication, Search};
@@ -61,18 +62,7 @@ fn document(key: MessageKey, uid: Uid) -> IndexWrite {
 }
 
 fn create(key: MessageKey, uid: Uid) -> Command {
-    Command::CreateMessage(CreateMessage {
-        retried: false,
-        key,
-        uid,
-        fingerprint: None,
-        content: Content::parse("fresh").unwrap(),
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: NOW,
-        accepted_at: NOW,
-    })
+    Command::CreateMessage(text_message(key, uid, "fresh", NOW))
 }
 
 /// A store with messages 1 to `messages` in chat 1, and an empty index.

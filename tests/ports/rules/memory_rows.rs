@@ -92,7 +92,7 @@ impl MemoryRows {
         }
         for row in inner.rows.messages.values().filter(|row| row.is_live()) {
             let content = row.content.as_ref().map(Content::as_str);
-            let author = row.author.as_ref().map(Author::as_str);
+            let author = row.fixed.author.as_ref().map(Author::as_str);
             let metadata = row.metadata.as_ref().map(Metadata::as_str);
             let key = CountKey::MessagesOf(row.key.chat);
             *counted.entry(key).or_default() += Count {

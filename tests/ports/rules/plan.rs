@@ -6,12 +6,11 @@
 use super::memory_rows::MemoryRows;
 use crate::test_application::create_application;
 use adapters::sql::{SqlStore, open_sqlite};
-use model::command::{
-    Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
-};
+use model::command::{Command, CreateChat, DeleteChat, DeleteMessage, EditChat, EditMessage};
 use model::error::Error;
 use model::rows::CommandOutcome::{self, Applied, New, PreconditionFailed, Unchanged};
 use model::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, MessageRow, Plan};
+use model::testing::text_message;
 use model::{
     AppId, Author, ChatKey, Content, FieldRevs, Fingerprint, IfMatch, MessageKey, Metadata, Millis,
     Name, Number, Rev, State, Uid,
@@ -64,18 +63,14 @@ fn create_chat(chat: u64) -> Command {
 /// Creates the same message under either of its two numbers.
 fn create_message(chat: u64, message: u64, number: u64) -> Command {
     let uid = u8::try_from(100 + chat * MESSAGES + message).unwrap();
-    Command::CreateMessage(CreateMessage {
-        retried: false,
-        key: message_key(chat, number),
-        uid: Uid::from_digest([uid; 16]),
-        fingerprint: Some(Fingerprint::of(&[b"message"])),
-        content: Content::parse("as created").unwrap(),
-        author: Some(Author::parse("author").unwrap()),
-        metadata: Some(metadata(0)),
-        reply_to: Number::new(1),
-        created_at: at(-5),
-        accepted_at: at(2),
-    })
+    let (key, uid) = (message_key(chat, number), Uid::from_digest([uid; 16]));
+    let mut create = text_message(key, uid, "as created", at(2));
+    create.fingerprint = Some(Fingerprint::of(&[b"message"]));
+    create.metadata = Some(metadata(0));
+    create.fixed.author = Some(Author::parse("author").unwrap());
+    create.fixed.reply_to = Number::new(1);
+    create.created_at = at(-5);
+    Command::CreateMessage(create)
 }
 
 /// A command without its rev; `commands` assigns the revs.
@@ -603,7 +598,7 @@ proptest! {
     ) {
         let rows = apply_in_memory(&commands, &[3], at(50));
         for row in rows.messages().values().filter(|row| row.state == State::Deleted) {
-            prop_assert_eq!((&row.content, &row.author, &row.metadata), (&None, &None, &None));
+            prop_assert_eq!((&row.content, &row.fixed.author, &row.metadata), (&None, &None, &None));
             prop_assert!(row.rev > Rev::CREATED);
         }
         for row in rows.chats().values().filter(|row| row.state == State::Deleted) {

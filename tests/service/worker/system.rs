@@ -3,7 +3,7 @@
 use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use model::command::Origin;
 use model::error::{Error, Result};
-use model::{Accepted, Content, IdempotencyKey, Message, Name, Number, TenantId};
+use model::{Accepted, Content, FixedFields, IdempotencyKey, Message, Name, Number, TenantId};
 use ops::{
     ChangeOptions, ChatEdit, Credential, MaybeStored, NewChat, NewMessage, Ops, SearchInput,
 };
@@ -122,9 +122,8 @@ impl Chat {
     pub(crate) async fn send_with_key(&self, text: &str, key: Option<&str>) -> Result<Accepted> {
         let new = NewMessage {
             content: Content::parse(text).unwrap(),
-            author: None,
             metadata: None,
-            reply_to: None,
+            fixed: FixedFields::default(),
             created_at: None,
         };
         let key = key.map(|key| IdempotencyKey::parse(key).unwrap());

@@ -2,12 +2,11 @@
 
 use super::SqlStore;
 use super::changes::decode_items;
-use super::decode::{
-    ColumnReader, LIVE, MESSAGE_COLUMNS, damaged, live_chat, live_message, prefixed,
-};
+use super::decode::{ColumnReader, LIVE, damaged, prefixed};
 use super::keys::{bind_chat_key, signed};
 use super::list::{ListQuery, skip_damaged};
 use super::reader::chat_columns;
+use super::rows::MESSAGE_COLUMNS;
 use super::statement::{any_of, placeholders, select_chunks};
 use async_trait::async_trait;
 use model::error::Result;
@@ -178,7 +177,7 @@ fn changed_message(row: &mut ColumnReader<'_>) -> Result<ChangedObject> {
         uid: message.uid.ok_or_else(|| damaged("a row without a uid"))?,
         rev: message.rev,
     };
-    let live = live_message(message).filter(|_| chat == State::Live);
+    let live = message.into_live().filter(|_| chat == State::Live);
     Ok(live.map_or(ChangedObject::Deleted(deleted), ChangedObject::Message))
 }
 
@@ -191,7 +190,9 @@ fn changed_chat(row: &mut ColumnReader<'_>) -> Result<ChangedObject> {
         uid: chat.uid.ok_or_else(|| damaged("a row without a uid"))?,
         rev: chat.rev,
     };
-    let live = live_chat(chat, messages_count).filter(|_| application == State::Live);
+    let live = chat
+        .into_live(messages_count)
+        .filter(|_| application == State::Live);
     Ok(live.map_or(ChangedObject::Deleted(deleted), ChangedObject::Chat))
 }
 

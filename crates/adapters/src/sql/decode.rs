@@ -1,10 +1,10 @@
 //! Decodes result rows into the types of `rows` and `model`.
 
 use model::error::{Error, Result};
-use model::rows::{ChatRow, Count, CountKey, MessageRow};
+use model::rows::{Count, CountKey};
 use model::{
-    AppId, Author, Chat, ChatKey, Content, EventId, Fingerprint, Gap, GapCause, Message,
-    MessageKey, Metadata, Millis, Name, Number, Rev, Scope, State, Token, Uid,
+    AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number, Rev,
+    Scope, State, Token, Uid,
 };
 use ports::StoredRequest;
 use sqlx::any::AnyRow;
@@ -15,48 +15,6 @@ pub(super) const DELETED: i64 = 1;
 pub(super) const KIND_CHATS: i64 = 0;
 pub(super) const KIND_MESSAGES: i64 = 1;
 pub(super) const KIND_TOTAL: i64 = 2;
-
-/// SQL expressions for `ChatRow::text_bytes` and `MessageRow::text_bytes`.
-pub(super) const CHAT_BYTES: &str =
-    "COALESCE(OCTET_LENGTH(name), 0) + COALESCE(OCTET_LENGTH(metadata), 0)";
-pub(super) const MESSAGE_BYTES: &str = "COALESCE(OCTET_LENGTH(author), 0) \
-     + COALESCE(OCTET_LENGTH(content), 0) + COALESCE(OCTET_LENGTH(metadata), 0)";
-
-pub(super) const CHAT_COLUMNS: [&str; 12] = [
-    "app_id",
-    "number",
-    "uid",
-    "fingerprint",
-    "name",
-    "name_rev",
-    "metadata",
-    "metadata_rev",
-    "state",
-    "rev",
-    "created_at",
-    "updated_at",
-];
-
-pub(super) const MESSAGE_COLUMNS: [&str; 18] = [
-    "app_id",
-    "chat_number",
-    "number",
-    "alias_of",
-    "uid",
-    "fingerprint",
-    "author",
-    "content",
-    "content_rev",
-    "metadata",
-    "metadata_rev",
-    "reply_to",
-    "state",
-    "rev",
-    "created_at",
-    "accepted_at",
-    "stored_at",
-    "updated_at",
-];
 
 /// `m.app_id, m.chat_number, ..`
 pub(super) fn prefixed(prefix: &str, columns: &[&str]) -> String {
@@ -196,7 +154,7 @@ impl<'r> ColumnReader<'r> {
         Ok(text.map(from_stored))
     }
 
-    fn metadata(&mut self) -> Result<Option<Metadata>> {
+    pub(super) fn metadata(&mut self) -> Result<Option<Metadata>> {
         let text: Option<String> = self.get()?;
         text.map(|text| Metadata::from_stored(&text).ok_or_else(|| damaged("metadata")))
             .transpose()
@@ -227,45 +185,6 @@ impl<'r> ColumnReader<'r> {
         })
     }
 
-    /// Reads `CHAT_COLUMNS`.
-    pub(super) fn chat_row(&mut self) -> Result<ChatRow> {
-        Ok(ChatRow {
-            key: self.chat_key()?,
-            uid: self.uid()?,
-            fingerprint: self.fingerprint()?,
-            name: self.text(Name::from_stored)?,
-            name_rev: self.rev()?,
-            metadata: self.metadata()?,
-            metadata_rev: self.rev()?,
-            state: self.state()?,
-            rev: self.rev()?,
-            created_at: self.millis()?,
-            updated_at: self.millis()?,
-        })
-    }
-
-    /// Reads `MESSAGE_COLUMNS`.
-    pub(super) fn message_row(&mut self) -> Result<MessageRow> {
-        Ok(MessageRow {
-            key: self.message_key()?,
-            alias_of: self.optional_number()?,
-            uid: self.uid()?,
-            fingerprint: self.fingerprint()?,
-            author: self.text(Author::from_stored)?,
-            content: self.text(Content::from_stored)?,
-            content_rev: self.rev()?,
-            metadata: self.metadata()?,
-            metadata_rev: self.rev()?,
-            reply_to: self.optional_number()?,
-            state: self.state()?,
-            rev: self.rev()?,
-            created_at: self.millis()?,
-            accepted_at: self.millis()?,
-            stored_at: self.millis()?,
-            updated_at: self.millis()?,
-        })
-    }
-
     /// Reads `app_id` and `number`.
     pub(super) fn chat_key(&mut self) -> Result<ChatKey> {
         Ok(self.app()?.chat(self.number()?))
@@ -276,48 +195,6 @@ impl<'r> ColumnReader<'r> {
         let chat = self.chat_key()?;
         Ok(chat.message(self.number()?))
     }
-}
-
-/// A live chat as a reader sees it; `None` for stubs and deleted ones.
-pub(super) fn live_chat(row: ChatRow, messages_count: u64) -> Option<Chat> {
-    let field_revs = row.field_revs();
-    let (Some(uid), State::Live) = (row.uid, row.state) else {
-        return None;
-    };
-    Some(Chat {
-        number: row.key.number,
-        uid,
-        name: row.name,
-        metadata: row.metadata,
-        messages_count,
-        rev: row.rev,
-        field_revs,
-        created_at: row.created_at,
-        updated_at: row.updated_at,
-    })
-}
-
-/// A live message as a reader sees it; `None` for stubs and deleted ones.
-pub(super) fn live_message(row: MessageRow) -> Option<Message> {
-    let field_revs = row.field_revs();
-    let (Some(uid), Some(content), State::Live) = (row.uid, row.content, row.state) else {
-        return None;
-    };
-    Some(Message {
-        number: row.key.number,
-        uid,
-        chat: row.key.chat.number,
-        content,
-        author: row.author,
-        metadata: row.metadata,
-        reply_to: row.reply_to,
-        rev: row.rev,
-        field_revs,
-        created_at: row.created_at,
-        stored_at: row.stored_at,
-        accepted_at: row.accepted_at,
-        updated_at: row.updated_at,
-    })
 }
 
 pub(super) fn damaged(what: &str) -> Error {

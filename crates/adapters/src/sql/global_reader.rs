@@ -1,11 +1,10 @@
 //! `GlobalReader`: reads for administrators and for the indexer.
 
-use super::decode::{
-    ColumnReader, LIVE, MESSAGE_COLUMNS, damaged, live_chat, live_message, prefixed,
-};
+use super::decode::{ColumnReader, LIVE, damaged, prefixed};
 use super::keys::signed;
 use super::list::{KeyedRow, ListQuery, keys_only, page};
 use super::reader::chat_columns;
+use super::rows::MESSAGE_COLUMNS;
 use super::window::count_fitting;
 use super::{Query, SqlStore};
 use async_trait::async_trait;
@@ -31,7 +30,7 @@ impl GlobalReader for SqlStore {
             columns: &columns,
             key: |row| row.chat_key(),
             row: |row| {
-                let chat = live_chat(row.chat_row()?, row.count()?);
+                let chat = row.chat_row()?.into_live(row.count()?);
                 Ok(Some(row.token()?).zip(chat))
             },
         };
@@ -59,7 +58,7 @@ impl GlobalReader for SqlStore {
             columns: &columns,
             key: |row| row.message_key(),
             row: |row| {
-                let message = live_message(row.message_row()?);
+                let message = row.message_row()?.into_live();
                 Ok(Some(row.token()?).zip(message))
             },
         };

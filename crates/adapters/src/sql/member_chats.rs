@@ -3,13 +3,15 @@
 //! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of deleted messages, or of
 //! messages by the user alone, would make each list slow.
 
-use super::decode::{ColumnReader, LIVE, MESSAGE_COLUMNS, live_chat, live_message};
+use super::decode::{ColumnReader, LIVE};
 use super::keys::{MESSAGE_KEY, bind_chat_key, bind_message_key, signed};
 use super::list::{ListQuery, page, skip_damaged};
 use super::reader::chat_columns;
+use super::rows::MESSAGE_COLUMNS;
 use super::statement::{any_of, select_chunks};
 use super::{Query, Tx};
 use model::error::Result;
+use model::rows::MessageRow;
 use model::{Chat, ChatKey, MemberChat, Message, MessageKey, Number, Page, TenantId, User};
 use std::collections::HashMap;
 
@@ -87,7 +89,7 @@ async fn rows(
         columns: &columns,
         key: |row| row.chat_key(),
         row: |row| {
-            let chat = live_chat(row.chat_row()?, row.count()?);
+            let chat = row.chat_row()?.into_live(row.count()?);
             let (read_through, newest) = (row.count()?, row.optional_number()?);
             Ok(chat.map(|chat| Row {
                 chat,
@@ -127,7 +129,7 @@ async fn messages(tx: &mut Tx, keys: Vec<MessageKey>) -> Result<HashMap<Number, 
         for row in &tx.fetch_all(sql, bind).await? {
             let key = ColumnReader::over(row).message_key()?;
             let row = skip_damaged(&key, ColumnReader::over(row).message_row())?;
-            let message = row.and_then(live_message);
+            let message = row.and_then(MessageRow::into_live);
             messages.extend(message.map(|message| (message.chat, message)));
         }
     }

@@ -2,8 +2,9 @@
 //! of an application that was deleted a while ago. Also removes old keys that are not valid any more, and the results of
 //! conditions that were checked long ago.
 
-use super::decode::{CHAT_BYTES, ColumnReader, DELETED, KIND_MESSAGES, LIVE, MESSAGE_BYTES};
+use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
 use super::keys::bind_chat_key;
+use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::writer::write_ledger;
 use super::{Query, SqlStore, Tx};
@@ -144,8 +145,9 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
         // the meantime.
         let sql = format!(
             "SELECT app_id, number, CASE WHEN uid IS NULL THEN 0 ELSE 1 END, \
-             CAST(CASE WHEN uid IS NULL THEN 0 ELSE {CHAT_BYTES} END AS SIGNED INTEGER) FROM chats{} \
+             CAST(CASE WHEN uid IS NULL THEN 0 ELSE {} END AS SIGNED INTEGER) FROM chats{} \
              WHERE ({}) AND state = {LIVE}{}",
+            CHAT_TEXTS.bytes(),
             tx.dialect().by_key,
             any_of("app_id = ? AND number = ?", chunk.len()),
             tx.dialect().lock
@@ -159,8 +161,9 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
         let (app, number): (AppId, i64) = (row.app()?, row.get()?);
         let count = row.n_and_bytes()?;
         let sql = format!(
-            "UPDATE chats SET state = {DELETED}, name = NULL, metadata = NULL, rev = rev + 1, updated_at = ? \
-             WHERE app_id = ? AND number = ?"
+            "UPDATE chats SET state = {DELETED}, {}, rev = rev + 1, updated_at = ? \
+             WHERE app_id = ? AND number = ?",
+            CHAT_TEXTS.cleared()
         );
         tx.run(sql, |query| {
             query.bind(now.get()).bind(app.get()).bind(number)
@@ -192,8 +195,9 @@ async fn purge_messages(
     for numbers in select_chunks(numbers) {
         // Locks the rows and checks them again: another process may have purged them in the meantime.
         let sql = format!(
-            "SELECT app_id, chat_number, number, 1, CAST({MESSAGE_BYTES} AS SIGNED INTEGER) FROM messages \
+            "SELECT app_id, chat_number, number, 1, CAST({} AS SIGNED INTEGER) FROM messages \
              WHERE app_id = ? AND chat_number = ? AND number IN ({}) AND state = {LIVE} AND uid IS NOT NULL{}",
+            MESSAGE_TEXTS.bytes(),
             placeholders(numbers.len()),
             tx.dialect().lock
         );
@@ -212,8 +216,9 @@ async fn purge_messages(
     for numbers in select_chunks(keys.iter().map(|key| key.number)) {
         // Increments `rev`, so that the index treats the removal as newer than its entry.
         let sql = format!(
-            "UPDATE messages SET state = {DELETED}, content = NULL, author = NULL, metadata = NULL, rev = rev + 1, \
+            "UPDATE messages SET state = {DELETED}, {}, rev = rev + 1, \
              updated_at = ? WHERE app_id = ? AND chat_number = ? AND number IN ({})",
+            MESSAGE_TEXTS.cleared(),
             placeholders(numbers.len())
         );
         tx.run(sql, |query| {

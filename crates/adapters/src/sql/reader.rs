@@ -1,13 +1,11 @@
 //! `Reader`: what one tenant can read. A row is visible only if its chat and application are live too.
 
-use super::decode::{
-    CHAT_COLUMNS, ColumnReader, KIND_MESSAGES, LIVE, MESSAGE_COLUMNS, damaged, live_chat,
-    live_message, prefixed, stored_request,
-};
+use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
 use super::keys::{
     MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key, signed,
 };
 use super::list::{ListQuery, page, skip_damaged};
+use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::window::page_of_messages;
 use super::{Backend, Query, SqlStore};
@@ -60,7 +58,7 @@ impl Reader for SqlStore {
             if chat.state == State::Deleted || row.state()? == State::Deleted {
                 return Ok(Lookup::Deleted);
             }
-            if let Some(chat) = live_chat(chat, messages_count) {
+            if let Some(chat) = chat.into_live(messages_count) {
                 return Ok(Lookup::Live(chat));
             }
         }
@@ -72,7 +70,7 @@ impl Reader for SqlStore {
             keys: "c.app_id, c.number",
             columns: &chat_columns(),
             key: |row| row.chat_key(),
-            row: |row| Ok(live_chat(row.chat_row()?, row.count()?)),
+            row: |row| Ok(row.chat_row()?.into_live(row.count()?)),
         };
         let from = format!(
             "FROM chats c JOIN applications a ON a.app_id = c.app_id AND a.state = {LIVE} \
@@ -159,7 +157,7 @@ impl Reader for SqlStore {
             prefixed("m", &MESSAGE_COLUMNS)
         );
         let found = self
-            .messages_with_keys(&sql, &own, |row| Ok(live_message(row.message_row()?)))
+            .messages_with_keys(&sql, &own, |row| Ok(row.message_row()?.into_live()))
             .await?;
         Ok(found.into_iter().flatten().collect())
     }
@@ -342,7 +340,7 @@ impl SqlStore {
         let mut row = ColumnReader::over(&row);
         let message = row.message_row()?;
         let chat = row.state_of_chat()?;
-        let live = live_message(message).filter(|_| chat == State::Live);
+        let live = message.into_live().filter(|_| chat == State::Live);
         Ok(Some(live.map_or(Lookup::Deleted, Lookup::Live)))
     }
 

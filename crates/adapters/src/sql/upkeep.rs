@@ -2,13 +2,14 @@
 //! `changes.rs` write the rest.
 
 use super::changes::remove_changes;
-use super::decode::{CHAT_BYTES, ColumnReader, LIVE, MESSAGE_BYTES, counted_columns, damaged};
+use super::decode::{ColumnReader, LIVE, counted_columns, damaged};
 use super::fold::{add_to_counts, fold, remove_zeros};
 use super::gaps::{bind_range, explain_all, mark_all_seen, present_sql, trim_one};
 use super::keys::signed;
 use super::list::keys_only;
 use super::purge::{orphans_sql, purge, remove, remove_old};
 use super::reader::exact_sum;
+use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::{Query, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
@@ -234,21 +235,22 @@ fn rows_and_count_sql(counted: CountKey) -> String {
     let (n, bytes, from) = match counted {
         CountKey::ChatsOf(_) => (
             "1",
-            CHAT_BYTES,
+            CHAT_TEXTS.bytes(),
             format!("chats WHERE app_id = ? AND 0 = ? AND {live}"),
         ),
         CountKey::MessagesOf(_) => (
             "1",
-            MESSAGE_BYTES,
+            MESSAGE_TEXTS.bytes(),
             format!("messages WHERE app_id = ? AND chat_number = ? AND {live}"),
         ),
         CountKey::TotalOf(_) => (
             "CASE kind WHEN 1 THEN n ELSE 0 END",
-            "bytes",
+            "bytes".to_owned(),
             "counts WHERE kind IN (0, 1) AND app_id = ? AND 0 = ?".to_owned(),
         ),
     };
-    let rows = [n, bytes].map(|value| format!("CAST(COALESCE(SUM({value}), 0) AS SIGNED INTEGER)"));
+    let rows =
+        [n, &bytes].map(|value| format!("CAST(COALESCE(SUM({value}), 0) AS SIGNED INTEGER)"));
     let (kind, ..) = counted_columns(counted);
     let recorded = ["n", "bytes"].map(|column| exact_sum(column, kind, "?", "?"));
     let (rows, recorded) = (rows.join(", "), recorded.join(", "));

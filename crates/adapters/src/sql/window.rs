@@ -1,8 +1,9 @@
 //! Reads a page of a chat's messages, and up to which number no message is missing (`complete_through`).
 
-use super::decode::{ColumnReader, MESSAGE_COLUMNS, live_message};
+use super::decode::ColumnReader;
 use super::keys::signed;
 use super::list::{KeyedRow, ListQuery};
+use super::rows::MESSAGE_COLUMNS;
 use super::{Query, Tx};
 use model::error::Result;
 use model::rows::MessageRow;
@@ -97,7 +98,7 @@ async fn read_rows(
             if row.as_ref().is_none_or(|row| !row.is_stub()) {
                 rows.numbers.push(last_read);
             }
-            let message = row.and_then(live_message);
+            let message = row.and_then(MessageRow::into_live);
             bytes += message.as_ref().map_or(0, message_bytes);
             rows.live.extend(message);
         }

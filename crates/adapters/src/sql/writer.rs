@@ -3,13 +3,15 @@
 //! Rows are locked in the order of their keys, so that concurrent writers do not deadlock. If a command refers
 //! to an alias, the row that it resolves to is read too.
 
+use super::bind::Bind;
 use super::changes::log_changes;
-use super::decode::{CHAT_COLUMNS, ColumnReader, MESSAGE_COLUMNS, counted_columns, state_code};
+use super::decode::{ColumnReader, counted_columns};
 use super::dialect::Dialect;
 use super::gaps::explained;
 use super::keys::{
     CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key,
 };
+use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{Query, SqlStore, Tx};
@@ -18,7 +20,7 @@ use model::error::Result;
 use model::rows::{
     ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition,
 };
-use model::{ChatKey, Content, MessageKey, Number, Rev, Scope};
+use model::{ChatKey, MessageKey, Rev, Scope};
 use ports::{Planner, Writer};
 use std::collections::BTreeSet;
 
@@ -191,16 +193,14 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     } = plan;
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());
-        tx.run(sql, |query| chunk.iter().fold(query, bind_chat))
-            .await?;
+        tx.run(sql, |query| chunk.bind_to(query)).await?;
     }
     for row in changed_chats {
         update_chat(tx, row).await?;
     }
     for chunk in insert_chunks(new_messages, |row| 150 + row.text_bytes()) {
         let sql = insert("messages", &MESSAGE_COLUMNS, chunk.len());
-        tx.run(sql, |query| chunk.iter().fold(query, bind_message))
-            .await?;
+        tx.run(sql, |query| chunk.bind_to(query)).await?;
     }
     for row in changed_messages {
         update_message(tx, row).await?;
@@ -232,78 +232,6 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
     Ok(())
 }
 
-fn bind_chat(query: Query, row: &ChatRow) -> Query {
-    let ChatRow {
-        key,
-        uid,
-        fingerprint,
-        name,
-        name_rev,
-        metadata,
-        metadata_rev,
-        state,
-        rev,
-        created_at,
-        updated_at,
-    } = row;
-    bind_chat_key(query, key)
-        .bind(uid.map(|uid| uid.as_bytes().to_vec()))
-        .bind(fingerprint.map(|fingerprint| fingerprint.as_bytes().to_vec()))
-        .bind(name.as_ref().map(|name| name.as_str().to_owned()))
-        .bind(name_rev.as_i64())
-        .bind(
-            metadata
-                .as_ref()
-                .map(|metadata| metadata.as_str().to_owned()),
-        )
-        .bind(metadata_rev.as_i64())
-        .bind(state_code(*state))
-        .bind(rev.as_i64())
-        .bind(created_at.get())
-        .bind(updated_at.get())
-}
-
-fn bind_message(query: Query, row: &MessageRow) -> Query {
-    let MessageRow {
-        key,
-        alias_of,
-        uid,
-        fingerprint,
-        author,
-        content,
-        content_rev,
-        metadata,
-        metadata_rev,
-        reply_to,
-        state,
-        rev,
-        created_at,
-        accepted_at,
-        stored_at,
-        updated_at,
-    } = row;
-    bind_message_key(query, key)
-        .bind(alias_of.map(Number::as_i64))
-        .bind(uid.map(|uid| uid.as_bytes().to_vec()))
-        .bind(fingerprint.map(|fingerprint| fingerprint.as_bytes().to_vec()))
-        .bind(author.as_ref().map(|author| author.as_str().to_owned()))
-        .bind(content.as_ref().map(Content::as_str).map(str::to_owned))
-        .bind(content_rev.as_i64())
-        .bind(
-            metadata
-                .as_ref()
-                .map(|metadata| metadata.as_str().to_owned()),
-        )
-        .bind(metadata_rev.as_i64())
-        .bind(reply_to.map(Number::as_i64))
-        .bind(state_code(*state))
-        .bind(rev.as_i64())
-        .bind(created_at.get())
-        .bind(accepted_at.get())
-        .bind(stored_at.get())
-        .bind(updated_at.get())
-}
-
 fn bind_precondition(query: Query, precondition: &Precondition) -> Query {
     let Precondition {
         chat,
@@ -328,16 +256,14 @@ fn update(table: &str, columns: &[&str], key: &str) -> String {
 
 async fn update_chat(tx: &mut Tx, row: &ChatRow) -> Result<()> {
     let sql = update("chats", &CHAT_COLUMNS, CHAT_KEY);
-    tx.run(sql, |query| bind_chat_key(bind_chat(query, row), &row.key))
+    tx.run(sql, |query| bind_chat_key(row.bind_to(query), &row.key))
         .await?;
     Ok(())
 }
 
 async fn update_message(tx: &mut Tx, row: &MessageRow) -> Result<()> {
     let sql = update("messages", &MESSAGE_COLUMNS, MESSAGE_KEY);
-    tx.run(sql, |query| {
-        bind_message_key(bind_message(query, row), &row.key)
-    })
-    .await?;
+    tx.run(sql, |query| bind_message_key(row.bind_to(query), &row.key))
+        .await?;
     Ok(())
 }

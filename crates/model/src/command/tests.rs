@@ -1,8 +1,8 @@
 //! Tests of encoding and decoding queued commands, including malformed ones.
 
 use super::*;
-use crate::FieldRevs;
 use crate::testing::mutated;
+use crate::{FieldRevs, Number};
 use proptest::prelude::*;
 
 fn edit(name: Option<Option<Name>>) -> Envelope {
@@ -91,7 +91,7 @@ fn queued() -> Vec<Vec<u8>> {
         (
             "create_message",
             format!(
-                r#"{MESSAGE},{CREATED},"content":"é","author":"a","reply_to":2,"created_at":4,"accepted_at":5,"retried":true"#
+                r#"{MESSAGE},{CREATED},"content":"é","fixed":{{"author":"a","reply_to":2}},"created_at":4,"accepted_at":5,"retried":true"#
             ),
         ),
         (

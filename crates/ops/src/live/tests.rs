@@ -10,8 +10,8 @@ use futures::future::join_all;
 use model::error::{Error, Result};
 use model::{
     AppId, Change, ChangeKind, ChangedObject, Content, DeletedObject, EventId, FieldRevs,
-    LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev, Signal, SignalKind,
-    TenantId, Uid, User,
+    FixedFields, LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev, Signal,
+    SignalKind, TenantId, Uid, User,
 };
 use ports::{ChangeLog, ChangeNotifier, Members, Notification};
 use std::collections::{HashMap, VecDeque};
@@ -38,9 +38,8 @@ fn message(n: u64, text: &str) -> ChangedObject {
         uid: Uid::from_digest([1; 16]),
         chat: number(1),
         content: Content::parse(text).unwrap(),
-        author: None,
         metadata: None,
-        reply_to: None,
+        fixed: FixedFields::default(),
         rev: Rev::CREATED,
         field_revs: FieldRevs::default(),
         created_at: NOW,

@@ -165,7 +165,7 @@ impl<'a> WorkingCopy<'a> {
         } else {
             CommandOutcome::New
         };
-        let mut row = stub.unwrap_or_else(|| chat_stub(create.key, create.accepted_at));
+        let mut row = stub.unwrap_or_else(|| ChatRow::stub(create.key, create.accepted_at));
         row.uid = Some(create.uid);
         row.fingerprint = create.fingerprint;
         row.created_at = create.accepted_at;
@@ -218,7 +218,7 @@ impl<'a> WorkingCopy<'a> {
         change: impl FnOnce(&mut ChatRow),
     ) -> CommandOutcome {
         let before = self.chat(key).cloned();
-        let mut row = before.clone().unwrap_or_else(|| chat_stub(key, at));
+        let mut row = before.clone().unwrap_or_else(|| ChatRow::stub(key, at));
         change(&mut row);
         if rev > row.rev {
             row.rev = rev;
@@ -235,7 +235,7 @@ impl<'a> WorkingCopy<'a> {
     /// counted.
     fn ensure_chat(&mut self, key: ChatKey, at: Millis) {
         if self.chat(key).is_none() && !self.before.parents.contains(&key) {
-            self.chats.insert(key, chat_stub(key, at));
+            self.chats.insert(key, ChatRow::stub(key, at));
         }
     }
 
@@ -308,7 +308,7 @@ impl<'a> WorkingCopy<'a> {
         }
         self.put_message(MessageRow {
             alias_of: Some(stored_key.number),
-            ..message_stub(create.key, create.accepted_at)
+            ..MessageRow::stub(create.key, create.accepted_at)
         });
         self.index.insert(stored_key);
         CommandOutcome::Aliased
@@ -336,7 +336,7 @@ impl<'a> WorkingCopy<'a> {
         self.ensure_chat(key.chat, at);
         let key = self.resolve(key);
         let before = self.message(key).cloned();
-        let mut row = before.clone().unwrap_or_else(|| message_stub(key, at));
+        let mut row = before.clone().unwrap_or_else(|| MessageRow::stub(key, at));
         change(&mut row);
         if rev > row.rev {
             row.rev = rev;
@@ -436,8 +436,8 @@ fn set_field<T: Clone>(
 fn mark_deleted(row: &mut MessageRow) {
     row.state = State::Deleted;
     row.content = None;
-    row.author = None;
     row.metadata = None;
+    row.fixed = row.fixed.without_texts();
 }
 
 /// Sets text and metadata, each only if its revision is higher than that of the field.
@@ -485,53 +485,15 @@ fn merge(target: &mut MessageRow, stub: &MessageRow) {
     }
 }
 
-fn chat_stub(key: ChatKey, at: Millis) -> ChatRow {
-    ChatRow {
-        key,
-        uid: None,
-        fingerprint: None,
-        name: None,
-        name_rev: Rev::CREATED,
-        metadata: None,
-        metadata_rev: Rev::CREATED,
-        state: State::Live,
-        rev: Rev::CREATED,
-        created_at: at,
-        updated_at: at,
-    }
-}
-
 fn new_message(key: MessageKey, create: &CreateMessage, now: Millis) -> MessageRow {
     MessageRow {
         uid: Some(create.uid),
         fingerprint: create.fingerprint,
-        author: create.author.clone(),
         content: Some(create.content.clone()),
         metadata: create.metadata.clone(),
-        reply_to: create.reply_to,
+        fixed: create.fixed.clone(),
         created_at: create.created_at,
         stored_at: now,
-        ..message_stub(key, create.accepted_at)
-    }
-}
-
-fn message_stub(key: MessageKey, at: Millis) -> MessageRow {
-    MessageRow {
-        key,
-        alias_of: None,
-        uid: None,
-        fingerprint: None,
-        author: None,
-        content: None,
-        content_rev: Rev::CREATED,
-        metadata: None,
-        metadata_rev: Rev::CREATED,
-        reply_to: None,
-        state: State::Live,
-        rev: Rev::CREATED,
-        created_at: at,
-        accepted_at: at,
-        stored_at: at,
-        updated_at: at,
+        ..MessageRow::stub(key, create.accepted_at)
     }
 }

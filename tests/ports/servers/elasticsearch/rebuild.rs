@@ -6,11 +6,12 @@ use super::proxy::{Fault, Proxy};
 use crate::conformance::search;
 use adapters::elasticsearch::ElasticIndex;
 use adapters::sql::{SqlStore, open_sqlite};
-use model::command::{Command, CreateMessage, DeleteMessage, Queue};
+use model::command::{Command, DeleteMessage, Queue};
 use model::error::{Error, Result};
+use model::testing::text_message;
 use model::{
-    Access, AppId, ChatKey, Content, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Rev,
-    Token, Uid, clock,
+    Access, AppId, ChatKey, KeyId, KeyRecord, MessageKey, Millis, Name, Number, Rev, Token, Uid,
+    clock,
 };
 use ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
 use ops::persist;
@@ -102,18 +103,8 @@ fn key(chat: u64, number: u64) -> MessageKey {
 }
 
 fn create(key: MessageKey) -> Command {
-    Command::CreateMessage(CreateMessage {
-        retried: false,
-        key,
-        uid: Uid::from_digest(clock::random_bytes()),
-        fingerprint: None,
-        content: Content::parse("a word").unwrap(),
-        author: None,
-        metadata: None,
-        reply_to: None,
-        created_at: NOW,
-        accepted_at: NOW,
-    })
+    let uid = Uid::from_digest(clock::random_bytes());
+    Command::CreateMessage(text_message(key, uid, "a word", NOW))
 }
 
 fn delete(key: MessageKey, rev: i64) -> Command {

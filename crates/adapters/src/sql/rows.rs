@@ -1,0 +1,189 @@
+//! The columns of chats and messages: their names, and how rows are written to and read from them.
+//!
+//! A field of a row that is missing in one of these lists does not compile.
+
+#![deny(unused_variables)]
+
+use super::Query;
+use super::bind::Bind;
+use super::decode::ColumnReader;
+use model::error::Result;
+use model::rows::{ChatRow, MessageRow};
+use model::{Author, Content, FixedFields, Name};
+
+pub(super) const CHAT_COLUMNS: [&str; 12] = [
+    "app_id",
+    "number",
+    "uid",
+    "fingerprint",
+    "name",
+    "name_rev",
+    "metadata",
+    "metadata_rev",
+    "state",
+    "rev",
+    "created_at",
+    "updated_at",
+];
+
+pub(super) const MESSAGE_COLUMNS: [&str; 18] = [
+    "app_id",
+    "chat_number",
+    "number",
+    "alias_of",
+    "uid",
+    "fingerprint",
+    "content",
+    "content_rev",
+    "metadata",
+    "metadata_rev",
+    "author",
+    "reply_to",
+    "state",
+    "rev",
+    "created_at",
+    "accepted_at",
+    "stored_at",
+    "updated_at",
+];
+
+/// The columns whose bytes count against the quota. A deleted row has NULL in them.
+pub(super) const CHAT_TEXTS: TextColumns = TextColumns(&[&["name", "metadata"]]);
+pub(super) const MESSAGE_TEXTS: TextColumns =
+    TextColumns(&[&["content", "metadata"], &FIXED_TEXTS]);
+const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
+
+pub(super) struct TextColumns(&'static [&'static [&'static str]]);
+
+impl TextColumns {
+    /// An SQL expression for the `text_bytes` of a row.
+    pub(super) fn bytes(&self) -> String {
+        let length = |column: &&str| format!("COALESCE(OCTET_LENGTH({column}), 0)");
+        let lengths: Vec<String> = self.0.concat().iter().map(length).collect();
+        lengths.join(" + ")
+    }
+
+    /// The assignments of an UPDATE that clears these columns.
+    pub(super) fn cleared(&self) -> String {
+        self.0.concat().join(" = NULL, ") + " = NULL"
+    }
+}
+
+impl Bind for ChatRow {
+    fn bind_to(&self, query: Query) -> Query {
+        let Self {
+            key,
+            uid,
+            fingerprint,
+            name,
+            name_rev,
+            metadata,
+            metadata_rev,
+            state,
+            rev,
+            created_at,
+            updated_at,
+        } = self;
+        let values: [&dyn Bind; CHAT_COLUMNS.len()] = [
+            &key.app,
+            &key.number,
+            uid,
+            fingerprint,
+            name,
+            name_rev,
+            metadata,
+            metadata_rev,
+            state,
+            rev,
+            created_at,
+            updated_at,
+        ];
+        values.bind_to(query)
+    }
+}
+
+impl Bind for MessageRow {
+    fn bind_to(&self, query: Query) -> Query {
+        let Self {
+            key,
+            alias_of,
+            uid,
+            fingerprint,
+            content,
+            content_rev,
+            metadata,
+            metadata_rev,
+            fixed: FixedFields { author, reply_to },
+            state,
+            rev,
+            created_at,
+            accepted_at,
+            stored_at,
+            updated_at,
+        } = self;
+        let values: [&dyn Bind; MESSAGE_COLUMNS.len()] = [
+            &key.chat.app,
+            &key.chat.number,
+            &key.number,
+            alias_of,
+            uid,
+            fingerprint,
+            content,
+            content_rev,
+            metadata,
+            metadata_rev,
+            author,
+            reply_to,
+            state,
+            rev,
+            created_at,
+            accepted_at,
+            stored_at,
+            updated_at,
+        ];
+        values.bind_to(query)
+    }
+}
+
+impl ColumnReader<'_> {
+    /// Reads `CHAT_COLUMNS`.
+    pub(super) fn chat_row(&mut self) -> Result<ChatRow> {
+        Ok(ChatRow {
+            key: self.chat_key()?,
+            uid: self.uid()?,
+            fingerprint: self.fingerprint()?,
+            name: self.text(Name::from_stored)?,
+            name_rev: self.rev()?,
+            metadata: self.metadata()?,
+            metadata_rev: self.rev()?,
+            state: self.state()?,
+            rev: self.rev()?,
+            created_at: self.millis()?,
+            updated_at: self.millis()?,
+        })
+    }
+
+    /// Reads `MESSAGE_COLUMNS`.
+    pub(super) fn message_row(&mut self) -> Result<MessageRow> {
+        Ok(MessageRow {
+            key: self.message_key()?,
+            alias_of: self.optional_number()?,
+            uid: self.uid()?,
+            fingerprint: self.fingerprint()?,
+            content: self.text(Content::from_stored)?,
+            content_rev: self.rev()?,
+            metadata: self.metadata()?,
+            metadata_rev: self.rev()?,
+            fixed: FixedFields {
+                author: self.text(Author::from_stored)?,
+                reply_to: self.optional_number()?,
+            },
+            state: self.state()?,
+            rev: self.rev()?,
+            created_at: self.millis()?,
+            accepted_at: self.millis()?,
+            stored_at: self.millis()?,
+            updated_at: self.millis()?,
+        })
+    }
+}
