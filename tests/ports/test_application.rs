@@ -80,7 +80,7 @@ pub(crate) async fn create_application(store: &SqlStore, app: AppId) {
         },
         now: Millis::new(0),
     };
-    store.create(new).await.unwrap();
+    store.create_application(new).await.unwrap();
 }
 
 fn is_new(result: &CommandResult) -> bool {

@@ -97,21 +97,15 @@ async fn start_failing_system(settings: ApiSettings) -> FailingSystem {
     let port = Arc::new(store.clone());
     let numbers = Arc::new(MemoryNumbers::new(port.clone(), 10));
     let ports = Ports {
-        applications: port.clone(),
+        store: port,
         application_records: Arc::new(FailingRecords {
             store: store.clone(),
             fault: fault.clone(),
         }),
-        members: port.clone(),
-        reader: port.clone(),
-        global_reader: port.clone(),
-        sequences: port.clone(),
         numbers: numbers.clone(),
         publisher: Arc::new(queue.clone()),
         search: Arc::new(MemorySearch::default()),
-        change_log: port.clone(),
         notifier: Arc::new(MemoryNotifier::default()),
-        webhooks: port,
     };
     let ops = Ops::new(ports.clone());
     let router = api::router(ops, Arc::new(MemoryLimiter::default()), settings);

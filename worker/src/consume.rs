@@ -330,7 +330,7 @@ async fn index_batch(
         .flat_map(|(rows, _)| rows.iter().copied())
         .collect();
     let keys: Vec<MessageKey> = keys.into_iter().collect();
-    match index::index_rows(&*ports.global_reader, &*ports.search, &keys).await {
+    match index::index_rows(&*ports.store, &*ports.search, &keys).await {
         Ok(not_indexed) => {
             for (rows, delivery) in batch {
                 match rows.iter().any(|row| not_indexed.contains(row)) {

@@ -62,7 +62,7 @@ pub async fn start(
     take_overflow: impl Fn() -> bool + Clone + Send + Sync + 'static,
     fold_interval: Duration,
 ) -> Result<WorkerTasks, Error> {
-    let explained = gaps::explain_all_at_start(&*ports.upkeep, clock::now()).await?;
+    let explained = gaps::explain_all_at_start(&*ports.store, clock::now()).await?;
     if explained > 0 {
         tracing::warn!(
             numbers = explained,

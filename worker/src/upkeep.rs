@@ -27,26 +27,26 @@ pub(crate) async fn fold_and_purge(
 }
 
 async fn fold_and_purge_once(ports: &WorkerPorts) -> Result<(), Error> {
-    counts::fold(&*ports.upkeep).await?;
-    counts::purge(&*ports.upkeep, &*ports.publisher).await?;
+    counts::fold(&*ports.store).await?;
+    counts::purge(&*ports.store, &*ports.publisher).await?;
     Ok(())
 }
 
 pub(crate) async fn explain_gaps(ports: WorkerPorts, stop: CancellationToken) {
-    let (upkeep, numbers, subscriber) = (&*ports.upkeep, &*ports.numbers, &*ports.subscriber);
+    let (upkeep, numbers, subscriber) = (&*ports.store, &*ports.numbers, &*ports.subscriber);
     let pass = || gaps::run_pass(upkeep, numbers, subscriber, clock::now());
     repeat("explaining gaps", GAP_INTERVAL, &stop, pass).await;
 }
 
 pub(crate) async fn remove_old_changes(ports: WorkerPorts, stop: CancellationToken) {
-    let pass = || live::remove_old_changes(&*ports.upkeep, clock::now());
+    let pass = || live::remove_old_changes(&*ports.store, clock::now());
     repeat("removing old changes", GAP_INTERVAL, &stop, pass).await;
 }
 
 /// Compares every count with its rows. A difference is a bug: it is logged, counted in a metric, and corrected through the
 /// ledger.
 pub(crate) async fn audit_counts(ports: WorkerPorts, stop: CancellationToken) {
-    let pass = || counts::audit(&*ports.upkeep, true);
+    let pass = || counts::audit(&*ports.store, true);
     repeat("auditing counts", AUDIT_INTERVAL, &stop, pass).await;
 }
 
@@ -77,7 +77,7 @@ pub(crate) async fn compare_index(
     loop {
         if due {
             let comparison = async {
-                let compared = index::repair(&*ports.global_reader, &*ports.search).await?;
+                let compared = index::repair(&*ports.store, &*ports.search).await?;
                 ports.search.mark_complete().await?;
                 Ok::<_, Error>(compared)
             };

@@ -80,23 +80,16 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
     let queue_port = Arc::new(queue.clone());
     let search = Arc::new(index.clone());
     let ports = Ports {
-        applications: store_port.clone(),
+        store: store_port.clone(),
         application_records: records,
-        members: store_port.clone(),
-        reader: store_port.clone(),
-        global_reader: store_port.clone(),
-        sequences: store_port.clone(),
         numbers: numbers.clone(),
         publisher: queue_port.clone(),
         search: search.clone(),
-        change_log: store_port.clone(),
         notifier: queue_port.clone(),
-        webhooks: store_port.clone(),
     };
     let worker_ports = WorkerPorts {
+        store: store_port.clone(),
         writer: store_port.clone(),
-        upkeep: store_port.clone(),
-        global_reader: store_port,
         numbers,
         publisher: queue_port.clone(),
         subscriber: queue_port.clone(),

@@ -53,23 +53,16 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
     let queue = Arc::new(queue);
     let notifier = Arc::new(MemoryNotifier::default());
     let ports = Ports {
-        applications: store_port.clone(),
+        store: store_port.clone(),
         application_records: Arc::new(MemoryApplications::new(store_port.clone())),
-        members: store_port.clone(),
-        reader: store_port.clone(),
-        global_reader: store_port.clone(),
-        sequences: store_port.clone(),
         numbers: numbers.clone(),
         publisher: queue.clone(),
         search: search.clone(),
-        change_log: store_port.clone(),
         notifier: notifier.clone(),
-        webhooks: store_port.clone(),
     };
     let worker_ports = WorkerPorts {
+        store: store_port.clone(),
         writer: store_port.clone(),
-        upkeep: store_port.clone(),
-        global_reader: store_port,
         numbers,
         publisher: Arc::new(queue.with_own_slots()),
         subscriber: queue,

@@ -50,7 +50,7 @@ use crate::batcher::Batcher;
 use dialect::Dialect;
 use model::error::{Error, Result};
 use model::{AppId, Uid};
-use ports::StoredRequest;
+use ports::{Store, StoredRequest};
 use sqlx::any::AnyRow;
 use sqlx::{Any, AnyPool};
 use std::sync::Arc;
@@ -98,6 +98,8 @@ impl Backend {
 }
 
 type Query = sqlx::query::Query<'static, Any, sqlx::any::AnyArguments>;
+
+impl Store for SqlStore {}
 
 impl SqlStore {
     fn new(reads: AnyPool, writes: AnyPool, backend: Backend) -> Self {

@@ -231,8 +231,8 @@ impl Ops {
         let (Some(fingerprint), Scope::Chats(_)) = (request.fingerprint, request.scope) else {
             return Ok(number);
         };
-        let sequences = &self.ports.sequences;
-        let bind = || sequences.bind_chat(request.tenant, request.uid, number, fingerprint);
+        let store = &self.ports.store;
+        let bind = || store.bind_chat(request.tenant, request.uid, number, fingerprint);
         let bound = retry_conflicts(bind).await?;
         match bound.fingerprint == fingerprint {
             true => Ok(bound.number),
@@ -245,7 +245,7 @@ impl Ops {
         let (Scope::Messages(chat) | Scope::Revs(chat)) = request.scope else {
             return Err(Error::NotFound);
         };
-        match self.ports.reader.chat(request.tenant, chat.number).await? {
+        match self.ports.store.chat(request.tenant, chat.number).await? {
             Lookup::Live(_) => {
                 self.ports.numbers.mark(chat, State::Live).await;
                 Ok(())

@@ -8,7 +8,7 @@ use model::{
     TenantId, Token, Usage, clock,
 };
 use ports::retry::retry_conflicts;
-use ports::{Applications, ApplicationsStart, Creation, NewApplication};
+use ports::{ApplicationsStart, Creation, NewApplication, Store};
 use secrecy::SecretString;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -68,7 +68,7 @@ impl Ops {
                 key: record,
                 now: clock::now(),
             };
-            let creation = self.ports.applications.create(new.clone()).await?;
+            let creation = self.ports.store.create_application(new.clone()).await?;
             Ok((creation, new, secret))
         })
         .await?;
@@ -111,7 +111,7 @@ impl Ops {
         start: ApplicationsStart,
         limit: u32,
     ) -> Result<(Page<Application, Token>, u64)> {
-        self.ports.applications.list(start, limit).await
+        self.ports.store.applications(start, limit).await
     }
 
     /// Checks whether a caller may access an application. To a caller with a key, an unknown application
@@ -155,8 +155,8 @@ impl Ops {
 
     pub async fn application(&self, tenant: TenantId) -> Result<Application> {
         self.ports
-            .applications
-            .show(tenant)
+            .store
+            .application(tenant)
             .await?
             .ok_or(Error::NotFound)
     }
@@ -164,8 +164,8 @@ impl Ops {
     pub async fn rename_application(&self, tenant: TenantId, name: Name) -> Result<Application> {
         match self
             .ports
-            .applications
-            .rename(tenant, &name, clock::now())
+            .store
+            .rename_application(tenant, &name, clock::now())
             .await?
         {
             true => self.application(tenant).await,
@@ -176,7 +176,7 @@ impl Ops {
     pub async fn delete_application(&self, tenant: TenantId) -> Result<()> {
         let token = self.application(tenant).await?.token;
         let deleted = self.change_application(token, async move |store| {
-            store.delete(tenant, clock::now()).await
+            store.delete_application(tenant, clock::now()).await
         });
         match deleted.await? {
             true => Ok(()),
@@ -189,12 +189,12 @@ impl Ops {
     pub(crate) async fn change_application<F>(
         &self,
         token: Token,
-        change: impl FnOnce(Arc<dyn Applications>) -> F,
+        change: impl FnOnce(Arc<dyn Store>) -> F,
     ) -> Result<bool>
     where
         F: Future<Output = Result<bool>> + Send + 'static,
     {
-        let change = change(self.ports.applications.clone());
+        let change = change(self.ports.store.clone());
         let records = self.ports.application_records.clone();
         let task = tokio::spawn(async move {
             records.invalidate(token).await?;

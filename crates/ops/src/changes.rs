@@ -93,9 +93,9 @@ impl Ops {
         accepted: Accepted,
         until: Instant,
     ) -> Result<()> {
-        let reader = &self.ports.reader;
+        let store = &self.ports.store;
         let read = || async {
-            let held = reader.precondition(tenant, chat, accepted.rev).await;
+            let held = store.precondition(tenant, chat, accepted.rev).await;
             held.map(|held| held.map_or(MaybeStored::Processing, MaybeStored::Stored))
         };
         match MaybeStored::wait_until_stored(time_left(until), read).await {

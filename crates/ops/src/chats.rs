@@ -52,7 +52,7 @@ impl Ops {
         // A bound number does not prove that the chat exists: the earlier request may have failed
         // before it published the create.
         let stored = match key {
-            Some(_) => match self.ports.reader.chat_by_uid(tenant, uid).await? {
+            Some(_) => match self.ports.store.chat_by_uid(tenant, uid).await? {
                 Some(bound) if self.is_stored(tenant, bound.number).await? => Some(bound),
                 _ => None,
             },
@@ -75,17 +75,17 @@ impl Ops {
 
     async fn is_stored(&self, tenant: TenantId, number: Number) -> Result<bool> {
         Ok(matches!(
-            self.ports.reader.chat(tenant, number).await?,
+            self.ports.store.chat(tenant, number).await?,
             Lookup::Live(_) | Lookup::Deleted
         ))
     }
 
     pub async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>> {
-        self.ports.reader.chats(tenant, after, limit).await
+        self.ports.store.chats(tenant, after, limit).await
     }
 
     pub async fn chat(&self, tenant: TenantId, number: Number) -> Result<MaybeStored<Chat>> {
-        let found = self.ports.reader.chat(tenant, number).await?;
+        let found = self.ports.store.chat(tenant, number).await?;
         let scope = Scope::Chats(tenant.app());
         self.maybe_stored(found, scope, number).await
     }
@@ -220,7 +220,7 @@ impl Ops {
         after: u64,
         limit: u32,
     ) -> Result<Page<Gap>> {
-        let found = self.ports.reader.gaps(tenant, chat, after, limit).await?;
+        let found = self.ports.store.gaps(tenant, chat, after, limit).await?;
         let chats = Scope::Chats(tenant.app());
         Ok(match self.maybe_stored(found, chats, chat).await? {
             MaybeStored::Stored(page) => page,

@@ -16,8 +16,8 @@ impl Ops {
     /// Gives a user access to a chat, which may be accepted but not stored yet.
     pub async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<()> {
         self.chat(tenant, chat).await?;
-        let members = &self.ports.members;
-        let add = || members.add_member(tenant, chat, user);
+        let store = &self.ports.store;
+        let add = || store.add_member(tenant, chat, user);
         if retry_conflicts(add).await? {
             self.notify_of_changes(tenant);
         }
@@ -26,8 +26,8 @@ impl Ops {
 
     /// Ends the access of a user to a chat, also in open streams.
     pub async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<()> {
-        let members = &self.ports.members;
-        let remove = || members.remove_member(tenant, chat, user);
+        let store = &self.ports.store;
+        let remove = || store.remove_member(tenant, chat, user);
         if retry_conflicts(remove).await? {
             self.notify_of_changes(tenant);
         }
@@ -43,8 +43,8 @@ impl Ops {
         limit: u32,
     ) -> Result<Page<Member, User>> {
         self.chat(tenant, chat).await?;
-        let members = &self.ports.members;
-        members.members(tenant, chat, after, limit).await
+        let store = &self.ports.store;
+        store.members(tenant, chat, after, limit).await
     }
 
     fn notify_of_changes(&self, tenant: TenantId) {
@@ -53,7 +53,7 @@ impl Ops {
     }
 
     pub async fn is_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-        self.ports.members.is_member(tenant, chat, user).await
+        self.ports.store.is_member(tenant, chat, user).await
     }
 
     /// The live chats of a user with numbers above `after`, ascending.
@@ -64,8 +64,8 @@ impl Ops {
         after: u64,
         limit: u32,
     ) -> Result<Page<MemberChat>> {
-        let members = &self.ports.members;
-        members.chats_of_member(tenant, user, after, limit).await
+        let store = &self.ports.store;
+        store.chats_of_member(tenant, user, after, limit).await
     }
 
     /// Records that a member has read a chat up to the message `through`.
@@ -76,8 +76,8 @@ impl Ops {
         user: &User,
         through: Number,
     ) -> Result<()> {
-        let members = &self.ports.members;
-        let raise = || members.raise_read_through(tenant, chat, user, through);
+        let store = &self.ports.store;
+        let raise = || store.raise_read_through(tenant, chat, user, through);
         if let Some(through) = retry_conflicts(raise).await? {
             self.signal(tenant, chat, user, SignalKind::Read { through });
         }

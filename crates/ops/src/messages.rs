@@ -90,7 +90,7 @@ impl Ops {
         }
         let uid = self.uid(tenant, "message", &[chat], key.as_ref()).await?;
         let stored = match key {
-            Some(_) => self.ports.reader.message_by_uid(tenant, uid).await?,
+            Some(_) => self.ports.store.message_by_uid(tenant, uid).await?,
             None => None,
         };
         let chat = tenant.app().chat(chat);
@@ -138,7 +138,7 @@ impl Ops {
         chat: Number,
         number: Number,
     ) -> Result<MaybeStored<Message>> {
-        let found = self.ports.reader.message(tenant, chat, number).await?;
+        let found = self.ports.store.message(tenant, chat, number).await?;
         let scope = Scope::Messages(tenant.app().chat(chat));
         self.maybe_stored(found, scope, number).await
     }
@@ -150,8 +150,8 @@ impl Ops {
         window: Window,
         limit: u32,
     ) -> Result<MessagePage> {
-        let reader = &self.ports.reader;
-        let found = reader.messages(tenant, chat, window, limit).await?;
+        let store = &self.ports.store;
+        let found = store.messages(tenant, chat, window, limit).await?;
         let chats = Scope::Chats(tenant.app());
         Ok(match self.maybe_stored(found, chats, chat).await? {
             MaybeStored::Stored(page) => page,

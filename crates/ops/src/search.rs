@@ -81,7 +81,7 @@ impl Ops {
         };
         let found = self.ports.search.query(&request).await?;
         let keys: Vec<MessageKey> = found.hits.iter().map(|hit| hit.key).collect();
-        let messages = self.ports.reader.messages_by_key(tenant, &keys).await?;
+        let messages = self.ports.store.messages_by_key(tenant, &keys).await?;
         let mut by_number: HashMap<(Number, Number), Message> = messages
             .into_iter()
             .map(|message| ((message.chat, message.number), message))
@@ -114,7 +114,7 @@ impl Ops {
         after: Option<ChatKey>,
         limit: u32,
     ) -> Result<Page<(Token, Chat), ChatKey>> {
-        self.ports.global_reader.chats(after, limit).await
+        self.ports.store.all_chats(after, limit).await
     }
 
     /// Live messages of all tenants; for administrators.
@@ -123,6 +123,6 @@ impl Ops {
         after: Option<MessageKey>,
         limit: u32,
     ) -> Result<Page<(Token, Message), MessageKey>> {
-        self.ports.global_reader.messages(after, limit).await
+        self.ports.store.all_messages(after, limit).await
     }
 }

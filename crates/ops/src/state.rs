@@ -18,7 +18,7 @@ pub struct Ops {
 impl Ops {
     pub fn new(ports: Ports) -> Self {
         Self {
-            hub: Hub::new(ports.change_log.clone(), ports.notifier.clone()),
+            hub: Hub::new(ports.store.clone(), ports.notifier.clone()),
             ports: Arc::new(ports),
             known: Arc::default(),
             cpu: Arc::default(),

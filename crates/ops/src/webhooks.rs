@@ -31,7 +31,7 @@ impl Ops {
         url: WebhookUrl,
     ) -> Result<(Webhook, SecretString)> {
         let now = clock::now();
-        let last = self.ports.change_log.last_change(tenant.app()).await?;
+        let last = self.ports.store.last_change(tenant.app()).await?;
         let secret = WebhookSecret::from_bytes(clock::random_bytes());
         let webhook = Webhook {
             id: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
@@ -49,9 +49,9 @@ impl Ops {
             created_at: now,
             updated_at: now,
         };
-        let webhooks = &self.ports.webhooks;
+        let store = &self.ports.store;
         let created =
-            retry_conflicts(|| webhooks.create_webhook(tenant, &webhook, &secret, MAX_WEBHOOKS));
+            retry_conflicts(|| store.create_webhook(tenant, &webhook, &secret, MAX_WEBHOOKS));
         if created.await? {
             return Ok((webhook, secret.to_text()));
         }
@@ -63,7 +63,7 @@ impl Ops {
     }
 
     pub async fn webhooks(&self, tenant: TenantId) -> Result<Vec<Webhook>> {
-        self.ports.webhooks.webhooks(tenant).await
+        self.ports.store.webhooks(tenant).await
     }
 
     pub async fn webhook(&self, tenant: TenantId, id: &str) -> Result<Webhook> {
@@ -114,8 +114,8 @@ impl Ops {
 
     pub async fn delete_webhook(&self, tenant: TenantId, id: &str) -> Result<()> {
         let id = self.webhook(tenant, id).await?.id;
-        let webhooks = &self.ports.webhooks;
-        match retry_conflicts(|| webhooks.delete_webhook(tenant, id)).await? {
+        let store = &self.ports.store;
+        match retry_conflicts(|| store.delete_webhook(tenant, id)).await? {
             true => Ok(()),
             false => Err(Error::NotFound),
         }
@@ -128,15 +128,15 @@ impl Ops {
         changes: &[WebhookChange],
     ) -> Result<Webhook> {
         let (uid, now) = (self.webhook(tenant, id).await?.id, clock::now());
-        let webhooks = &self.ports.webhooks;
-        retry_conflicts(|| webhooks.change_webhook(tenant, uid, changes, now)).await?;
+        let store = &self.ports.store;
+        retry_conflicts(|| store.change_webhook(tenant, uid, changes, now)).await?;
         // `NotFound` if it was deleted in the meantime.
         self.webhook(tenant, id).await
     }
 
     /// For a worker, which sends with `client`.
     pub fn webhook_sender(&self, client: Arc<dyn WebhookClient>) -> WebhookSender {
-        let (webhooks, log) = (self.ports.webhooks.clone(), self.ports.change_log.clone());
+        let (webhooks, log) = (self.ports.store.clone(), self.ports.store.clone());
         WebhookSender::new(webhooks, log, client)
     }
 }

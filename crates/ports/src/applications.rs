@@ -12,23 +12,23 @@ use model::{
 pub trait Applications: Send + Sync {
     /// Stores a new application with its first key. `Creation::Existing` when `idem_key` was used before; nothing is
     /// stored then. `Conflict` when the id or the token is taken: retry with new random values.
-    async fn create(&self, new: NewApplication) -> Result<Creation>;
+    async fn create_application(&self, new: NewApplication) -> Result<Creation>;
     /// A live application with its exact count of chats. What it uses of its quota is as of the last fold.
-    async fn show(&self, tenant: TenantId) -> Result<Option<Application>>;
+    async fn application(&self, tenant: TenantId) -> Result<Option<Application>>;
     /// Live applications, oldest first, and how many there are in all. A deletion moves the offset of later
     /// applications, but not their place after another one.
-    async fn list(
+    async fn applications(
         &self,
         start: ApplicationsStart,
         limit: u32,
     ) -> Result<(Page<Application, Token>, u64)>;
     /// False when the application was deleted.
-    async fn rename(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool>;
+    async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
     /// Marks the application as deleted; `Upkeep` removes its contents later. False when it was deleted
     /// before.
-    async fn delete(&self, tenant: TenantId, now: Millis) -> Result<bool>;
+    async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool>;
     /// Adds a key. False when the application has `limit` keys already that are live when the new one is
     /// created, or was deleted.
     async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool>;

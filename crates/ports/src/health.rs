@@ -91,20 +91,16 @@ impl Health {
     /// The components of a program that contains all backends itself.
     pub fn of_all(ports: &Ports) -> Self {
         let Ports {
-            applications,
+            store,
             publisher,
             search,
             ..
         } = ports.clone();
         Self::new(vec![
             Probe::new("store", Required::Always, move || {
-                let applications = applications.clone();
-                async move {
-                    applications
-                        .list(ApplicationsStart::Offset(0), 1)
-                        .await
-                        .map(drop)
-                }
+                let store = store.clone();
+                let start = ApplicationsStart::Offset(0);
+                async move { store.applications(start, 1).await.map(drop) }
             }),
             Probe::new("queue", Required::Always, move || {
                 let publisher = publisher.clone();

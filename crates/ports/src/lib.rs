@@ -17,6 +17,7 @@ mod queues;
 mod reading;
 pub mod retry;
 mod search;
+mod store;
 pub mod turns;
 mod upkeep;
 mod webhooks;
@@ -37,6 +38,7 @@ pub use search::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild, Search,
     SearchRequest, Sort,
 };
+pub use store::Store;
 pub use upkeep::{Audit, Drift, Explanation, Purged, Upkeep, Watermark};
 pub use webhooks::{LeasedWebhook, WebhookClient, WebhookFailure, WebhookRequest, Webhooks};
 pub use writing::{Block, BlockRequest, Planner, Sequences, UnusedNumbers, Writer};

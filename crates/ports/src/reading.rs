@@ -90,12 +90,12 @@ pub struct StoredRequest {
 #[async_trait]
 pub trait GlobalReader: Send + Sync {
     /// Live chats of all live applications after this position, ordered by application and number.
-    async fn chats(
+    async fn all_chats(
         &self,
         after: Option<ChatKey>,
         limit: u32,
     ) -> Result<Page<(Token, Chat), ChatKey>>;
-    async fn messages(
+    async fn all_messages(
         &self,
         after: Option<MessageKey>,
         limit: u32,

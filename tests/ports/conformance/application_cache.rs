@@ -66,18 +66,12 @@ impl ApplicationRecords for SlowRecords {
 /// A process that reads applications from `records`.
 fn process(store: &Store, records: Arc<dyn ApplicationRecords>) -> Ops {
     Ops::new(Ports {
-        applications: store.applications.clone(),
+        store: store.all.clone(),
         application_records: records,
-        members: store.members.clone(),
-        reader: store.reader.clone(),
-        global_reader: store.global_reader.clone(),
-        sequences: store.sequences.clone(),
         numbers: Arc::new(MemoryNumbers::new(store.sequences.clone(), 1)),
         publisher: Arc::new(MemoryQueue::default()),
         search: Arc::new(MemorySearch::default()),
-        change_log: store.change_log.clone(),
         notifier: Arc::new(MemoryNotifier::default()),
-        webhooks: store.webhooks.clone(),
     })
 }
 

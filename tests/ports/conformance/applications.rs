@@ -28,7 +28,10 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
         used: Usage::default(),
     };
     assert_eq!(found, Some(expected));
-    let shown = store.applications.show(model::testing::tenant(app)).await;
+    let shown = store
+        .applications
+        .application(model::testing::tenant(app))
+        .await;
     let expected = Application {
         token,
         name,
@@ -105,12 +108,18 @@ pub(crate) async fn a_taken_token_or_id_is_a_conflict_and_stores_nothing(store: 
         ..new_application()
     };
     for duplicate in [&same_token, &same_id] {
-        let refused = store.applications.create(duplicate.clone()).await;
+        let refused = store
+            .applications
+            .create_application(duplicate.clone())
+            .await;
         assert!(matches!(refused, Err(Error::Conflict)), "{refused:?}");
     }
     assert_eq!(store.records.find(same_id.token).await.expect("find"), None);
     let unknown = model::testing::tenant(same_token.app);
-    assert_eq!(store.applications.show(unknown).await.expect("show"), None);
+    assert_eq!(
+        store.applications.application(unknown).await.expect("show"),
+        None
+    );
     let found = store.records.find(first.token).await.expect("find");
     assert_eq!(found.expect("the first stays").keys, [first.key]);
 }
@@ -129,7 +138,11 @@ pub(crate) async fn applications_are_listed_oldest_first(store: Store) {
     created.reverse();
     let (mut listed, mut start) = (Vec::new(), Some(ApplicationsStart::Offset(0)));
     while let Some(from) = start {
-        let (page, total) = store.applications.list(from, 2).await.expect("list");
+        let (page, total) = store
+            .applications
+            .applications(from, 2)
+            .await
+            .expect("list");
         assert!(
             !page.data.is_empty() && page.data.len() <= 2,
             "a page of two"
@@ -145,7 +158,11 @@ pub(crate) async fn applications_are_listed_oldest_first(store: Store) {
         }
     }
     let offset = ApplicationsStart::Offset(1);
-    let (page, _) = store.applications.list(offset, 1).await.expect("list");
+    let (page, _) = store
+        .applications
+        .applications(offset, 1)
+        .await
+        .expect("list");
     assert_eq!(page.data, listed[1..2], "a page also starts at an offset");
     assert!(listed.is_sorted_by_key(|application| application.created_at));
     let own: Vec<Token> = listed
@@ -160,7 +177,7 @@ pub(crate) async fn a_deletion_between_two_pages_hides_no_application(store: Sto
     let (first, second) = (Tenant::new(&store).await, Tenant::new(&store).await);
     let (listed, _) = store
         .applications
-        .list(ApplicationsStart::Offset(0), 1_000)
+        .applications(ApplicationsStart::Offset(0), 1_000)
         .await
         .expect("list");
     let tokens: Vec<Token> = listed.data.iter().map(|listed| listed.token).collect();
@@ -173,7 +190,7 @@ pub(crate) async fn a_deletion_between_two_pages_hides_no_application(store: Sto
     earlier.delete().await;
     let (rest, _) = store
         .applications
-        .list(ApplicationsStart::After(earlier.token), 1_000)
+        .applications(ApplicationsStart::After(earlier.token), 1_000)
         .await
         .expect("list");
     assert!(rest.data.iter().any(|listed| listed.token == later.token));
@@ -183,8 +200,17 @@ pub(crate) async fn a_renamed_application_shows_its_new_name(store: Store) {
     let tenant = Tenant::new(&store).await;
     let name = Name::parse("new name").expect("the name is valid");
     let later = NOW.plus(5);
-    assert!(retry(|| store.applications.rename(tenant.id, &name, later)).await);
-    let shown = store.applications.show(tenant.id).await.expect("show");
+    assert!(
+        retry(|| store
+            .applications
+            .rename_application(tenant.id, &name, later))
+        .await
+    );
+    let shown = store
+        .applications
+        .application(tenant.id)
+        .await
+        .expect("show");
     let shown = shown.expect("it is live");
     assert_eq!((shown.name, shown.updated_at), (name, later));
     assert_eq!(shown.created_at, NOW);
@@ -200,7 +226,11 @@ pub(crate) async fn a_quota_can_be_changed_and_removed(store: Store) {
     for (messages, bytes) in limits {
         let quota = Quota { messages, bytes };
         assert!(retry(|| store.applications.set_quota(tenant.id, quota, NOW)).await);
-        let shown = store.applications.show(tenant.id).await.expect("show");
+        let shown = store
+            .applications
+            .application(tenant.id)
+            .await
+            .expect("show");
         let found = store.records.find(tenant.token).await.expect("find");
         let quotas = (
             shown.map(|shown| shown.quota),
@@ -215,22 +245,26 @@ pub(crate) async fn a_deleted_application_cannot_be_found_or_changed(store: Stor
     tenant.delete().await;
     assert_eq!(store.records.find(tenant.token).await.expect("find"), None);
     assert_eq!(
-        store.applications.show(tenant.id).await.expect("show"),
+        store
+            .applications
+            .application(tenant.id)
+            .await
+            .expect("show"),
         None
     );
     let name = Name::parse("too late").expect("the name is valid");
-    assert!(!retry(|| store.applications.rename(tenant.id, &name, NOW)).await);
+    assert!(!retry(|| store.applications.rename_application(tenant.id, &name, NOW)).await);
     assert!(
         !retry(|| store
             .applications
             .set_quota(tenant.id, Quota::default(), NOW))
         .await
     );
-    assert!(!retry(|| store.applications.delete(tenant.id, NOW)).await);
+    assert!(!retry(|| store.applications.delete_application(tenant.id, NOW)).await);
     assert!(!retry(|| store.applications.add_key(tenant.id, new_key(), 9)).await);
     let (listed, _) = store
         .applications
-        .list(ApplicationsStart::Offset(0), 1_000)
+        .applications(ApplicationsStart::Offset(0), 1_000)
         .await
         .expect("list");
     assert!(

@@ -32,6 +32,8 @@ pub(super) const NOW: Millis = Millis::new(1_700_000_000_000);
 /// All ports of one store, independent of the adapter.
 #[derive(Clone)]
 pub(crate) struct Store {
+    /// What `Ops` gets.
+    pub(crate) all: Arc<dyn ports::Store>,
     pub(crate) applications: Arc<dyn Applications>,
     pub(crate) records: Arc<dyn ApplicationRecords>,
     pub(crate) members: Arc<dyn Members>,
@@ -45,24 +47,10 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn of<S>(store: S) -> Self
-    where
-        S: Applications
-            + ApplicationRecords
-            + Members
-            + Reader
-            + GlobalReader
-            + Writer
-            + ChangeLog
-            + Sequences
-            + Upkeep
-            + Webhooks
-            + Send
-            + Sync
-            + 'static,
-    {
+    pub(crate) fn of(store: impl ports::Store + ApplicationRecords + Writer + 'static) -> Self {
         let store = Arc::new(store);
         Self {
+            all: store.clone(),
             applications: store.clone(),
             records: store.clone(),
             members: store.clone(),
@@ -77,7 +65,7 @@ impl Store {
     }
 
     pub(super) async fn create(&self, new: &NewApplication) -> Creation {
-        retry(|| self.applications.create(new.clone())).await
+        retry(|| self.applications.create_application(new.clone())).await
     }
 
     /// Executes the commands as a worker does, and returns the outcome of each.
@@ -203,7 +191,7 @@ impl Tenant {
 
     /// The `chats_count` of the application.
     pub(super) async fn chats_count(&self) -> u64 {
-        let application = self.store.applications.show(self.id).await;
+        let application = self.store.applications.application(self.id).await;
         application
             .expect("show")
             .expect("the application is live")
@@ -212,7 +200,7 @@ impl Tenant {
 
     /// What the application uses of its quota, as of the last fold.
     pub(super) async fn used(&self) -> Usage {
-        let application = self.store.applications.show(self.id).await;
+        let application = self.store.applications.application(self.id).await;
         application
             .expect("show")
             .expect("the application is live")
@@ -220,7 +208,7 @@ impl Tenant {
     }
 
     pub(super) async fn delete(&self) {
-        let deleted = retry(|| self.store.applications.delete(self.id, NOW)).await;
+        let deleted = retry(|| self.store.applications.delete_application(self.id, NOW)).await;
         assert!(deleted, "a live application can be deleted");
     }
 }

@@ -107,7 +107,12 @@ async fn a_copy_made_during_writes_is_a_consistent_snapshot() {
     let application = writing.await.unwrap();
     for copy in &copies {
         let restored = open(copy).await;
-        let stored = restored.messages(None, 10_000).await.unwrap().data.len();
+        let stored = restored
+            .all_messages(None, 10_000)
+            .await
+            .unwrap()
+            .data
+            .len();
         // Messages are stored in batches of ten, and a copy contains only whole batches.
         assert!(stored <= 600 && stored.is_multiple_of(10), "{stored}");
         let (_, drifts) = counts::audit(&restored, false).await.unwrap();

@@ -41,9 +41,9 @@ async fn fill(application: &mut TestApplication, store: &SqlStore) {
 }
 
 async fn expect_exact(application: &TestApplication, store: &SqlStore) {
-    let messages = store.messages(None, 10_000).await.unwrap().data;
+    let messages = store.all_messages(None, 10_000).await.unwrap().data;
     assert_eq!(messages.len() as u64, application.stored);
-    let chats = store.chats(None, 10).await.unwrap().data;
+    let chats = store.all_chats(None, 10).await.unwrap().data;
     assert_eq!(chats[0].1.messages_count, application.stored);
     let (checked, drifts) = counts::audit(store, false).await.unwrap();
     assert!(checked >= 3);

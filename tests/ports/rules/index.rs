@@ -73,7 +73,7 @@ async fn filled_store(dir: &Path, messages: u8) -> (SqlStore, MemorySearch, Chat
         app,
         number: number(1),
     };
-    store.create(application(app)).await.unwrap();
+    store.create_application(application(app)).await.unwrap();
     let creates = (1..=messages).map(|n| create(chat.message(number(u64::from(n))), uid(n)));
     persist::store(&store, Queue::Messages, &creates.collect::<Vec<_>>()).await;
     (store, MemorySearch::default(), chat)

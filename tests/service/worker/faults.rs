@@ -270,7 +270,7 @@ async fn a_full_disk_refuses_messages_until_there_is_space_again() {
         .await;
         stored += 1;
         assert_eq!(chat.count().await, stored);
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.upkeep, false)
+        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
             .await
             .unwrap();
         assert_eq!(drifts, []);

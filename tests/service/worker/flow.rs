@@ -73,7 +73,7 @@ async fn concurrent_messages_get_consecutive_numbers_and_an_exact_count() {
         after = next.get();
     }
     assert_eq!(listed, 600);
-    let (_, drifts) = counts::audit(&*system.embedded.worker_ports.upkeep, false)
+    let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
         .await
         .unwrap();
     assert_eq!(drifts, []);
@@ -191,14 +191,14 @@ async fn expect_gone(system: &System, chat: &Chat) {
             .all(|(key, _)| key.app != app || key.number != chat.number)
     })
     .await;
-    let messages = ports.global_reader.messages(None, 1_000).await.unwrap();
+    let messages = ports.store.all_messages(None, 1_000).await.unwrap();
     assert!(
         messages
             .data
             .iter()
             .all(|(_, message)| message.chat != chat.number)
     );
-    let (_, drifts) = counts::audit(&*ports.upkeep, false).await.unwrap();
+    let (_, drifts) = counts::audit(&*ports.store, false).await.unwrap();
     assert_eq!(drifts, []);
 }
 
@@ -254,7 +254,7 @@ async fn deleting_an_application_deletes_its_chats_and_messages() {
     neighbour
         .expect_to_find("words", &(1..=10).collect::<Vec<_>>())
         .await;
-    let (_, drifts) = counts::audit(&*ports.upkeep, false).await.unwrap();
+    let (_, drifts) = counts::audit(&*ports.store, false).await.unwrap();
     assert_eq!(drifts, []);
     system.stop().await;
 }

@@ -102,7 +102,7 @@ fn a_kill_leaves_explained_gaps_and_loses_no_accepted_message() {
             "{lost:?}"
         );
         assert_eq!(chat.send("after").await.unwrap().number.get(), 769);
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.upkeep, false)
+        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
             .await
             .unwrap();
         assert_eq!(drifts, []);
@@ -144,7 +144,7 @@ fn a_kill_under_load_loses_no_accepted_message() {
             (accepted.len() as u64..=accepted.len() as u64 + 20).contains(&count),
             "{count}"
         );
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.upkeep, false)
+        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
             .await
             .unwrap();
         assert_eq!(drifts, []);
@@ -184,7 +184,7 @@ fn a_deleted_index_is_rebuilt_at_start() {
             .await;
         let ports = &system.embedded.worker_ports;
         let (store, index) = (
-            ports.global_reader.digests(None, 10),
+            ports.store.digests(None, 10),
             ports.search.digests(None, 10),
         );
         assert_eq!(store.await.unwrap(), index.await.unwrap());
@@ -228,7 +228,7 @@ fn an_interrupted_purge_continues_after_a_restart() {
         let system = System::start(dir.path()).await;
         let ports = &system.embedded.worker_ports;
         eventually("store and index are empty", || async {
-            let stored = ports.global_reader.digests(None, 10).await.unwrap();
+            let stored = ports.store.digests(None, 10).await.unwrap();
             let indexed = ports.search.digests(None, 10).await.unwrap();
             stored.is_empty() && indexed.is_empty()
         })

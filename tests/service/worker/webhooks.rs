@@ -135,7 +135,7 @@ async fn a_receiver_whose_next_change_was_removed_from_the_log_gets_a_reset() {
     chat.send_many("text", 3).await;
     // In a month, only the last change is left.
     let in_a_month = clock::now().plus(30 * 24 * 60 * 60 * 1_000);
-    let upkeep = &system.embedded.worker_ports.upkeep;
+    let upkeep = &system.embedded.worker_ports.store;
     let removed = live::remove_old_changes(&**upkeep, in_a_month).await;
     removed.unwrap();
     let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());

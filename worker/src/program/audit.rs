@@ -23,8 +23,8 @@ struct Report {
 /// Fails if anything differs, even if it was repaired.
 pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Result<()> {
     let ports = &cluster.worker_ports;
-    let (counts, drifts) = counts::audit(&*ports.upkeep, arguments.repair).await?;
-    let (global_reader, search) = (&*ports.global_reader, &*ports.search);
+    let (counts, drifts) = counts::audit(&*ports.store, arguments.repair).await?;
+    let (global_reader, search) = (&*ports.store, &*ports.search);
     let index = index::audit(INDEXING_TIMEOUT, global_reader, search, &mut |_| {}).await?;
     let rows_written = match arguments.repair && index.differing > 0 {
         true => index::repair(global_reader, search).await?.rows_written,
@@ -35,7 +35,7 @@ pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Resul
         drifts,
         index,
         rows_written,
-        overdue: gaps::overdue(&*ports.upkeep, clock::now()).await?,
+        overdue: gaps::overdue(&*ports.store, clock::now()).await?,
     };
     let text = if arguments.json {
         format!("{:#}\n", to_json(&report, arguments.repair))

@@ -38,14 +38,14 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
 /// Runs one pass, and returns a one-line summary.
 async fn pass(cluster: &Cluster) -> Result<String> {
     let ports = &cluster.worker_ports;
-    let folded = counts::fold(&*ports.upkeep).await?;
+    let folded = counts::fold(&*ports.store).await?;
     // Folding needs only the database. Purging also publishes commands that remove rows from the search
     // index.
     cluster.queue.check().await?;
-    let purged = counts::purge(&*ports.upkeep, &*ports.publisher).await?;
+    let purged = counts::purge(&*ports.store, &*ports.publisher).await?;
     let now = clock::now();
-    let gaps = gaps::run_pass(&*ports.upkeep, &*ports.numbers, &*ports.subscriber, now).await?;
-    live::remove_old_changes(&*ports.upkeep, now).await?;
+    let gaps = gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?;
+    live::remove_old_changes(&*ports.store, now).await?;
     metrics::reconciled(now);
     Ok(format!(
         "folded {folded} ledger rows, purged {purged} rows, recorded {gaps} numbers as gaps\n"

@@ -25,7 +25,7 @@ pub(crate) async fn reindex(cluster: &Cluster) -> Result<()> {
         bar.set_position(progress.messages);
     };
     let rebuilt = rebuild(
-        &*cluster.worker_ports.global_reader,
+        &*cluster.worker_ports.store,
         &cluster.index,
         INDEXING_TIMEOUT,
         clock::now(),

@@ -109,7 +109,7 @@ async fn ensure_index(cluster: &Cluster, stop: &CancellationToken) -> Result<()>
 }
 
 async fn update_index(cluster: &Cluster) -> Result<()> {
-    let global_reader = &*cluster.worker_ports.global_reader;
+    let global_reader = &*cluster.worker_ports.store;
     if let Some(compared) = reindex::fill(global_reader, &cluster.index, &cluster.index).await? {
         tracing::info!(
             chats = compared.chats,

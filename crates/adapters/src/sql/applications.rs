@@ -38,13 +38,13 @@ fn quota_columns() -> String {
 
 #[async_trait]
 impl Applications for SqlStore {
-    async fn create(&self, new: NewApplication) -> Result<Creation> {
+    async fn create_application(&self, new: NewApplication) -> Result<Creation> {
         let mut tx = self.begin_write().await?;
         let outcome = create(&mut tx, &new).await;
         self.end_write(tx, outcome).await
     }
 
-    async fn show(&self, tenant: TenantId) -> Result<Option<Application>> {
+    async fn application(&self, tenant: TenantId) -> Result<Option<Application>> {
         let sql = format!(
             "SELECT {} FROM applications a WHERE a.app_id = ? AND a.state = {LIVE}",
             application_columns()
@@ -56,7 +56,7 @@ impl Applications for SqlStore {
             .transpose()
     }
 
-    async fn list(
+    async fn applications(
         &self,
         start: ApplicationsStart,
         limit: u32,
@@ -85,7 +85,7 @@ impl Applications for SqlStore {
         Ok((page(rows.await?, limit), total))
     }
 
-    async fn rename(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool> {
+    async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool> {
         let name = name.as_str().to_owned();
         self.update_one(
             format!("UPDATE applications SET name = ?, updated_at = ? WHERE app_id = ? AND state = {LIVE}"),
@@ -107,7 +107,7 @@ impl Applications for SqlStore {
         .await
     }
 
-    async fn delete(&self, tenant: TenantId, now: Millis) -> Result<bool> {
+    async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
         self.update_one(
             format!("UPDATE applications SET state = {DELETED}, updated_at = ? WHERE app_id = ? AND state = {LIVE}"),
             |query| query.bind(now.get()).bind(tenant.app().get()),

@@ -19,7 +19,7 @@ const DIGEST_ROWS: i64 = 10_000;
 
 #[async_trait]
 impl GlobalReader for SqlStore {
-    async fn chats(
+    async fn all_chats(
         &self,
         after: Option<ChatKey>,
         limit: u32,
@@ -47,7 +47,7 @@ impl GlobalReader for SqlStore {
         Ok(page(rows.collect(), limit))
     }
 
-    async fn messages(
+    async fn all_messages(
         &self,
         after: Option<MessageKey>,
         limit: u32,

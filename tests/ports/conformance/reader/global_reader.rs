@@ -32,7 +32,7 @@ pub(crate) async fn lists_across_tenants_show_every_live_chat_and_message_once(s
         loop {
             let page = store
                 .global_reader
-                .chats(after, limit)
+                .all_chats(after, limit)
                 .await
                 .expect("chats");
             assert!(page.data.len() <= limit as usize);
@@ -53,7 +53,7 @@ pub(crate) async fn lists_across_tenants_show_every_live_chat_and_message_once(s
         loop {
             let page = store
                 .global_reader
-                .messages(after, limit)
+                .all_messages(after, limit)
                 .await
                 .expect("messages");
             assert!(page.data.len() <= limit as usize);

@@ -249,7 +249,7 @@ pub(crate) async fn an_aborted_write_stores_all_rows_or_none(store: Store) {
     // Every write locks the application, so this waits until the aborted ones have ended. They must not leave a
     // lock behind.
     let name = Name::parse("renamed").expect("the name is valid");
-    assert!(retry(|| store.applications.rename(tenant.id, &name, NOW)).await);
+    assert!(retry(|| store.applications.rename_application(tenant.id, &name, NOW)).await);
     tenant.create_messages(1, [10_000]).await;
     let mut stored = 1;
     for round in 0..24 {

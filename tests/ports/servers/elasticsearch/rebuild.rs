@@ -55,7 +55,7 @@ impl Store {
             },
             now: NOW,
         };
-        rows.create(application).await.unwrap();
+        rows.create_application(application).await.unwrap();
         let store = Self { rows, _dir: dir };
         for chat in 1..=chats {
             let creates = (1..=messages).map(|number| create(key(chat, number)));

@@ -102,6 +102,7 @@ async fn the_account_of_a_system_is_sufficient_for_all_its_programs(server: &str
 async fn check_privileges(stores: [SqlStore; 3]) {
     let [api, worker, reconcile] = stores.map(Arc::new);
     let store = Store {
+        all: api.clone(),
         applications: api.clone(),
         records: api.clone(),
         members: api.clone(),
@@ -191,7 +192,7 @@ async fn an_account_has_no_other_privileges(server: &str) {
             size: 1,
             expected_lo: None,
         };
-        assert_refused(account, store.create(application()).await);
+        assert_refused(account, store.create_application(application()).await);
         assert_refused(account, store.reserve(&[request]).await);
     }
     assert_refused(

@@ -36,7 +36,7 @@ pub(super) async fn create_chat(store: &SqlStore) -> Command {
         app: application.app,
         number: Number::new(1).unwrap(),
     };
-    store.create(application).await.unwrap();
+    store.create_application(application).await.unwrap();
     Command::CreateChat(CreateChat {
         key,
         uid: Uid::from_digest(rand::random()),
