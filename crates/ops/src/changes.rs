@@ -3,11 +3,14 @@
 //! A worker checks the condition when it applies the command (`persist::plan`), and stores whether it held. The
 //! request learns the result from there, whatever happens to the command, the worker or the object meanwhile.
 
+use crate::Ops;
 use crate::accept::outcome_unknown;
-use crate::{MaybeStored, Ops};
+use crate::maybe_stored::MaybeStored;
+use crate::requests::{Modification, ObjectChange, Target};
+use crate::take_number::NumberRequest;
 use model::command::Origin;
 use model::error::{Error, Result};
-use model::{Accepted, FieldRevs, IfMatch, Number, Rev, TenantId};
+use model::{Accepted, IfMatch, Number, Rev, TenantId};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -32,51 +35,66 @@ pub struct Change<T> {
     pub result: Option<T>,
 }
 
-/// What the caller of an edit or delete waits for.
-pub(crate) struct Waiting {
+/// An edit or delete that has begun.
+pub(crate) struct BegunChange {
+    pub(crate) if_match: Option<IfMatch>,
+    origin: Origin,
+    /// Until when the caller waits for the result; `None` if it does not.
     until: Option<Instant>,
-    is_conditional: bool,
 }
 
 impl ChangeOptions {
-    /// Called when the request begins, because its waiting time includes the time until the command is accepted.
-    pub(crate) fn waiting(&self) -> Waiting {
-        let is_conditional = self.if_match.is_some();
-        let wait = match is_conditional {
-            true => Some(CHECK_TIMEOUT),
-            false => self.wait,
-        };
+    /// Called first, because the waiting time includes the time until the command is accepted.
+    pub(crate) fn begin(self) -> BegunChange {
+        let Self {
+            if_match,
+            wait,
+            origin,
+        } = self;
+        let wait = if_match.as_ref().map_or(wait, |_| Some(CHECK_TIMEOUT));
         let until = wait.map(|wait| Instant::now() + wait);
-        Waiting {
-            until: until.map(|until| self.origin.deadline.map_or(until, |end| until.min(end))),
-            is_conditional,
+        let until = until.map(|until| origin.deadline.map_or(until, |end| until.min(end)));
+        BegunChange {
+            if_match,
+            origin,
+            until,
         }
     }
 }
 
 impl Ops {
-    /// Waits until a worker has applied an accepted change of a chat or of a message in it. `read` returns the result as
-    /// soon as there is one. If there is none in time, the change remains accepted, unless it has a condition: then its
-    /// outcome is unknown.
-    pub(crate) async fn wait_for_result<T, F>(
+    /// Accepts an edit or delete, and waits until a worker has applied it. `read` gets its revision,
+    /// and returns the result as soon as there is one. If there is none in time, the change remains
+    /// accepted, unless it has a condition: then its outcome is unknown.
+    pub(crate) async fn change<T, F>(
         &self,
-        tenant: TenantId,
-        chat: Number,
-        accepted: Accepted,
-        waiting: Waiting,
-        read: impl Fn() -> F,
+        begun: BegunChange,
+        request: NumberRequest,
+        target: Target,
+        modification: Modification,
+        read: impl Fn(Rev) -> F,
     ) -> Result<Change<T>>
     where
         F: Future<Output = Result<MaybeStored<T>>>,
     {
-        let Some(until) = waiting.until else {
+        let is_conditional = begun.if_match.is_some();
+        let change = ObjectChange {
+            target,
+            modification,
+            if_match: begun.if_match,
+        };
+        let accepted = self.accept_change(request, change, begun.origin).await?;
+        let Some(until) = begun.until else {
             let result = None;
             return Ok(Change { accepted, result });
         };
-        if waiting.is_conditional {
-            self.wait_for_check(tenant, chat, accepted, until).await?;
+        if is_conditional {
+            let chat = target.chat.number;
+            self.wait_for_check(request.tenant, chat, accepted, until)
+                .await?;
         }
-        let result = match MaybeStored::wait_until_stored(time_left(until), read).await {
+        let read = || read(accepted.rev);
+        let result = match self.waiters.all.wait(time_left(until), read).await {
             Ok(MaybeStored::Stored(result)) => Some(result),
             // The object was deleted after its edit was accepted.
             Err(Error::Gone) => return Err(Error::Gone),
@@ -98,7 +116,7 @@ impl Ops {
             let held = store.precondition(tenant, chat, accepted.rev).await;
             held.map(|held| held.map_or(MaybeStored::Processing, MaybeStored::Stored))
         };
-        match MaybeStored::wait_until_stored(time_left(until), read).await {
+        match self.waiters.all.wait(time_left(until), read).await {
             Ok(MaybeStored::Stored(true)) => Ok(()),
             Ok(MaybeStored::Stored(false)) => Err(Error::PreconditionFailed),
             Ok(MaybeStored::Processing) | Err(_) => Err(outcome_unknown(accepted)),
@@ -108,15 +126,6 @@ impl Ops {
 
 fn time_left(until: Instant) -> Duration {
     until.saturating_duration_since(Instant::now())
-}
-
-/// The revisions that an object has at least, once an edit of these fields is applied to it.
-pub(crate) fn edited_revs(rev: Rev, edits_text: bool, edits_metadata: bool) -> FieldRevs {
-    let rev_if = |is_edited| if is_edited { rev } else { Rev::CREATED };
-    FieldRevs {
-        text: rev_if(edits_text),
-        metadata: rev_if(edits_metadata),
-    }
 }
 
 /// The result of a delete, given the current state of its object.

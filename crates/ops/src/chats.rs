@@ -1,31 +1,16 @@
 //! Chats: create, read, list, edit, delete, and the gaps in their numbers.
 
-use crate::accept::NumberRequest;
-use crate::changes::{Change, ChangeOptions, deleted, edited_revs};
-use crate::maybe_stored::MAX_STORE_WAIT;
-use crate::{MaybeStored, Ops};
-use model::command::{Command, CreateChat, DeleteChat, EditChat, Origin};
+use crate::Ops;
+use crate::changes::{Change, ChangeOptions, deleted};
+use crate::idempotency::fingerprint;
+use crate::maybe_stored::{MAX_STORE_WAIT, MaybeStored};
+use crate::requests::{ChatEdit, Modification, NewChat, NewObject, Target, edited_revs};
+use crate::take_number::NumberRequest;
+use model::command::Origin;
 use model::error::{Error, Result};
-use model::{
-    Accepted, Chat, Fingerprint, Gap, IdempotencyKey, IfMatch, Metadata, Name, Number, Page, Scope,
-    State, TenantId, Usage, clock, text_bytes,
-};
+use model::{Accepted, Chat, Gap, IdempotencyKey, IfMatch, Number, Page, Scope, State, TenantId};
 use ports::Lookup;
-use serde::Serialize;
 use std::time::Duration;
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NewChat {
-    pub name: Option<Name>,
-    pub metadata: Option<Metadata>,
-}
-
-/// `None` leaves a field unchanged, `Some(None)` clears it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ChatEdit {
-    pub name: Option<Option<Name>>,
-    pub metadata: Option<Option<Metadata>>,
-}
 
 impl Ops {
     pub async fn create_chat(
@@ -35,42 +20,23 @@ impl Ops {
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<Accepted> {
-        let NewChat { name, metadata } = new;
-        let uid = self.uid(tenant, "chat", &[], key.as_ref()).await?;
-        let fingerprint = fingerprint(key.as_ref(), &(&name, &metadata));
         let request = NumberRequest {
             tenant,
             scope: Scope::Chats(tenant.app()),
-            uid,
-            fingerprint,
-            adds: Usage {
-                messages: 0,
-                bytes: size(&name, &metadata),
-            },
-            origin,
+            uid: self.uid(tenant, "chat", &[], key.as_ref()).await?,
+            fingerprint: fingerprint(key.as_ref(), &new),
+            adds: new.usage(),
         };
         // A bound number does not prove that the chat exists: the earlier request may have failed
         // before it published the create.
-        let stored = match key {
-            Some(_) => match self.ports.store.chat_by_uid(tenant, uid).await? {
-                Some(bound) if self.is_stored(tenant, bound.number).await? => Some(bound),
-                _ => None,
-            },
-            None => None,
-        };
-        let accepted_at = clock::now();
-        let command = move |number| {
-            let key = tenant.app().chat(number);
-            Command::CreateChat(CreateChat {
-                key,
-                uid,
-                fingerprint,
-                name,
-                metadata,
-                accepted_at,
-            })
-        };
-        self.accept(request, stored, command, None).await
+        if key.is_some()
+            && let Some(bound) = self.ports.store.chat_by_uid(tenant, request.uid).await?
+            && self.is_stored(tenant, bound.number).await?
+        {
+            return request.replay(bound);
+        }
+        let new = NewObject::Chat(tenant.app(), new);
+        self.accept_create(request, new, origin).await
     }
 
     async fn is_stored(&self, tenant: TenantId, number: Number) -> Result<bool> {
@@ -97,7 +63,8 @@ impl Ops {
         number: Number,
         wait: Duration,
     ) -> Result<MaybeStored<Chat>> {
-        MaybeStored::wait_until_stored(wait, || self.chat(tenant, number)).await
+        let read = || self.chat(tenant, number);
+        self.waiters.all.wait(wait, read).await
     }
 
     pub async fn edit_chat(
@@ -108,51 +75,28 @@ impl Ops {
         key: Option<IdempotencyKey>,
         options: ChangeOptions,
     ) -> Result<Change<Chat>> {
-        let waiting = options.waiting();
-        let ChangeOptions {
-            if_match,
-            wait: _,
-            origin,
-        } = options;
-        let chat = tenant.app().chat(number);
-        let stored = self.chat_to_change(tenant, number).await?;
-        let uid = stored.uid;
-        let claim_uid = self
-            .uid(tenant, "edit_chat", &[number], key.as_ref())
-            .await?;
+        let (begun, key) = (options.begin(), key.as_ref());
+        let (chat, target) = self.chat_to_change(tenant, number).await?;
         // As lists: otherwise a field that is cleared would look like one that is not changed.
-        let fields = (edit.name.as_slice(), edit.metadata.as_slice(), &if_match);
-        let fingerprint = fingerprint(key.as_ref(), &fields);
+        let fields = (
+            edit.name.as_slice(),
+            edit.metadata.as_slice(),
+            &begun.if_match,
+        );
         let request = NumberRequest {
-            tenant,
-            scope: Scope::Revs(chat),
-            uid: claim_uid,
-            fingerprint,
-            adds: added_by(&edit, &stored),
-            origin,
+            uid: self.uid(tenant, "edit_chat", &[number], key).await?,
+            fingerprint: fingerprint(key, &fields),
+            adds: edit.added_to(&chat),
+            ..NumberRequest::for_revision(tenant, target)
         };
-        let ChatEdit { name, metadata } = edit;
-        let (edits_name, edits_metadata) = (name.is_some(), metadata.is_some());
-        let accepted_at = clock::now();
-        let command = move |rev: Number| {
-            Command::EditChat(EditChat {
-                key: chat,
-                rev: rev.into(),
-                name,
-                metadata,
-                accepted_at,
-                if_match,
-            })
+        let (edits_name, edits_metadata) = (edit.name.is_some(), edit.metadata.is_some());
+        let read = |rev| async move {
+            let expected = edited_revs(rev, edits_name, edits_metadata);
+            let current = self.chat(tenant, number).await?;
+            Ok(current.filter(|chat| chat.field_revs.include(expected)))
         };
-        let changed = Some((number, uid));
-        let accepted = self.accept(request, None, command, changed).await?;
-        let expected = edited_revs(accepted.rev, edits_name, edits_metadata);
-        let read = || async {
-            let current = self.chat(tenant, number).await;
-            current.map(|current| current.filter(|chat| chat.field_revs.include(expected)))
-        };
-        self.wait_for_result(tenant, number, accepted, waiting, read)
-            .await
+        let edit = Modification::EditChat(edit);
+        self.change(begun, request, target, edit, read).await
     }
 
     pub async fn delete_chat(
@@ -161,55 +105,37 @@ impl Ops {
         number: Number,
         options: ChangeOptions,
     ) -> Result<Change<()>> {
-        let waiting = options.waiting();
-        let ChangeOptions {
-            if_match,
-            wait: _,
-            origin,
-        } = options;
-        let chat = tenant.app().chat(number);
-        let stored = self.chat_to_change(tenant, number).await?;
-        if let Some(IfMatch::OneOf(states)) = &if_match
-            && !states.contains(&stored.field_revs)
+        let begun = options.begin();
+        let (chat, target) = self.chat_to_change(tenant, number).await?;
+        if let Some(IfMatch::OneOf(states)) = &begun.if_match
+            && !states.contains(&chat.field_revs)
         {
-            // Revisions only rise, so an earlier state never returns. For an edit this would be wrong: when it is repeated
-            // with its idempotency key, it may have been applied already.
+            // Revisions only rise, so an earlier state never returns. For an edit this would be
+            // wrong: when it is repeated with its idempotency key, it may have been applied already.
             return Err(Error::PreconditionFailed);
         }
-        let uid = stored.uid;
-        let request = NumberRequest {
-            tenant,
-            scope: Scope::Revs(chat),
-            uid,
-            fingerprint: None,
-            adds: Usage::default(),
-            origin,
-        };
-        let accepted_at = clock::now();
-        let command = move |rev: Number| {
-            Command::DeleteChat(DeleteChat {
-                key: chat,
-                rev: rev.into(),
-                accepted_at,
-                if_match,
-            })
-        };
-        let changed = Some((number, uid));
-        let accepted = self.accept(request, None, command, changed).await?;
-        let read = || async { deleted(self.chat(tenant, number).await) };
-        let change = self
-            .wait_for_result(tenant, number, accepted, waiting, read)
-            .await?;
+        let request = NumberRequest::for_revision(tenant, target);
+        let read = |_| async move { deleted(self.chat(tenant, number).await) };
+        let delete = Modification::DeleteChat;
+        let change = self.change(begun, request, target, delete, read).await?;
         if change.result.is_some() {
-            self.ports.numbers.mark(chat, State::Deleted).await;
+            self.ports.numbers.mark(target.chat, State::Deleted).await;
         }
         Ok(change)
     }
 
     /// The response contains the chat's uid, so the chat has to be stored.
-    async fn chat_to_change(&self, tenant: TenantId, number: Number) -> Result<Chat> {
-        let chat = self.chat_when_stored(tenant, number, MAX_STORE_WAIT).await;
-        chat?.stored()
+    async fn chat_to_change(&self, tenant: TenantId, number: Number) -> Result<(Chat, Target)> {
+        let chat = self
+            .chat_when_stored(tenant, number, MAX_STORE_WAIT)
+            .await?
+            .stored()?;
+        let target = Target {
+            chat: tenant.app().chat(number),
+            number,
+            uid: chat.uid,
+        };
+        Ok((chat, target))
     }
 
     /// Ranges of message numbers in a chat that were assigned but never stored, in ascending order.
@@ -230,31 +156,4 @@ impl Ops {
             },
         })
     }
-}
-
-fn size(name: &Option<Name>, metadata: &Option<Metadata>) -> u64 {
-    let name = name.as_ref().map(Name::as_str);
-    let metadata = metadata.as_ref().map(Metadata::as_str);
-    text_bytes([name, metadata]) as u64
-}
-
-/// How much longer the edit makes the texts of the chat.
-fn added_by(edit: &ChatEdit, chat: &Chat) -> Usage {
-    let name = edit.name.as_ref().unwrap_or(&chat.name);
-    let metadata = edit.metadata.as_ref().unwrap_or(&chat.metadata);
-    Usage {
-        messages: 0,
-        bytes: size(name, metadata).saturating_sub(size(&chat.name, &chat.metadata)),
-    }
-}
-
-/// Covers the fields of a request with an idempotency key. Its operation and application are covered by its uid.
-pub(crate) fn fingerprint(
-    key: Option<&IdempotencyKey>,
-    fields: &impl Serialize,
-) -> Option<Fingerprint> {
-    key.map(|_| {
-        let fields = serde_json::to_vec(fields).expect("every field has a JSON form");
-        Fingerprint::of(&[&fields])
-    })
 }

@@ -1,5 +1,6 @@
 //! Objects that were accepted and may not be stored yet, and waiting until they are.
 
+use model::AppId;
 use model::error::{Error, Result};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -14,51 +15,10 @@ pub enum MaybeStored<T> {
 
 /// The first and the longest pause between two checks whether an object is stored.
 const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(200));
-/// How many requests may wait for objects at the same time, far fewer than requests can be processed. Others are answered
-/// at once. Otherwise, while workers are stopped, waiting requests would keep all others out.
-static WAITING: Semaphore = Semaphore::const_new(128);
 /// How long an edit or delete waits for an object that was accepted but is not stored yet.
 pub(crate) const MAX_STORE_WAIT: Duration = Duration::from_secs(2);
 
 impl<T> MaybeStored<T> {
-    /// Calls `read` until the object is stored or `timeout` has passed.
-    pub(crate) async fn wait_until_stored<F>(
-        timeout: Duration,
-        read: impl Fn() -> F,
-    ) -> Result<Self>
-    where
-        F: Future<Output = Result<Self>>,
-    {
-        Self::wait_among(&WAITING, timeout, read).await
-    }
-
-    /// Like `wait_until_stored`, but takes one of these `places` instead of those for all requests.
-    pub(crate) async fn wait_among<F>(
-        places: &Semaphore,
-        timeout: Duration,
-        read: impl Fn() -> F,
-    ) -> Result<Self>
-    where
-        F: Future<Output = Result<Self>>,
-    {
-        let deadline = Instant::now() + timeout;
-        let (mut pause, longest_pause) = POLL_INTERVAL;
-        let mut object = read().await?;
-        // Only now: most objects are stored already, and reading them must not keep others from waiting.
-        let Ok(_place) = places.try_acquire() else {
-            return Ok(object);
-        };
-        loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if matches!(object, Self::Stored(_)) || left.is_zero() {
-                return Ok(object);
-            }
-            tokio::time::sleep(pause.min(left)).await;
-            pause = longest_pause.min(pause * 2);
-            object = read().await?;
-        }
-    }
-
     /// `Processing`, unless the stored object meets the condition.
     pub(crate) fn filter(self, condition: impl Fn(&T) -> bool) -> Self {
         match self {
@@ -76,6 +36,68 @@ impl<T> MaybeStored<T> {
     }
 }
 
+/// Limits how many requests wait for objects at the same time.
+pub(crate) struct Waiters {
+    /// Far fewer than requests can be processed. Otherwise, while workers are stopped, waiting
+    /// requests would keep all others out.
+    pub(crate) all: WaitLimit,
+    /// For edits that would empty their message, and wait for an earlier edit. Most of them wait in
+    /// vain, so they must not take the permits of other requests. An application uses only one of
+    /// these limits, which leaves the others to other applications.
+    emptying: [WaitLimit; 32],
+}
+
+impl Default for Waiters {
+    fn default() -> Self {
+        Self {
+            all: WaitLimit(Semaphore::new(128)),
+            emptying: std::array::from_fn(|_| WaitLimit(Semaphore::new(4))),
+        }
+    }
+}
+
+impl Waiters {
+    pub(crate) fn emptying(&self, app: AppId) -> &WaitLimit {
+        // The id is random.
+        let [random, ..] = app.get().to_le_bytes();
+        &self.emptying[usize::from(random) % self.emptying.len()]
+    }
+}
+
+/// Has one permit for each request that may wait.
+pub(crate) struct WaitLimit(Semaphore);
+
+impl WaitLimit {
+    /// Calls `read` until the object is stored or `timeout` has passed; only once if no permit is
+    /// free.
+    pub(crate) async fn wait<T, F>(
+        &self,
+        timeout: Duration,
+        read: impl Fn() -> F,
+    ) -> Result<MaybeStored<T>>
+    where
+        F: Future<Output = Result<MaybeStored<T>>>,
+    {
+        let deadline = Instant::now() + timeout;
+        let (mut pause, longest_pause) = POLL_INTERVAL;
+        let mut object = read().await?;
+        // Only now: most objects are stored already, and reading them must not keep others from
+        // waiting.
+        let Ok(_permit) = self.0.try_acquire() else {
+            return Ok(object);
+        };
+        loop {
+            let left = deadline.saturating_duration_since(Instant::now());
+            if matches!(object, MaybeStored::Stored(_)) || left.is_zero() {
+                return Ok(object);
+            }
+            tokio::time::sleep(pause.min(left)).await;
+            pause = longest_pause.min(pause * 2);
+            object = read().await?;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -87,13 +109,19 @@ mod tests {
 
     #[tokio::test]
     async fn requests_that_read_an_object_do_not_keep_others_from_waiting() {
-        let read = || Box::pin(MaybeStored::<()>::wait_until_stored(TIMEOUT, pending));
-        let mut reading: Vec<_> = (0..200).map(|_| read()).collect();
-        for request in &mut reading {
-            assert!(poll!(request).is_pending());
-        }
+        let limit = WaitLimit(Semaphore::new(1));
+        let reading = pin!(limit.wait::<(), _>(TIMEOUT, pending));
+        assert!(poll!(reading).is_pending());
         let not_stored = || ready(Ok(MaybeStored::<()>::Processing));
-        let waiting = pin!(MaybeStored::wait_until_stored(TIMEOUT, not_stored));
+        let waiting = pin!(limit.wait(TIMEOUT, not_stored));
         assert!(poll!(waiting).is_pending());
+    }
+
+    #[test]
+    fn an_application_whose_edits_empty_messages_leaves_permits_to_others() {
+        let waiters = Waiters::default();
+        let permits = |app| &waiters.emptying(AppId::from_stored(app)).0;
+        permits(1).forget_permits(usize::MAX);
+        assert!(permits(2).try_acquire().is_ok());
     }
 }

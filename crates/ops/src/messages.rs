@@ -1,48 +1,22 @@
 //! Messages: create, read, list, edit, delete, status.
 
-use crate::accept::NumberRequest;
-use crate::changes::{Change, ChangeOptions, deleted, edited_revs};
-use crate::chats::fingerprint;
-use crate::maybe_stored::MAX_STORE_WAIT;
-use crate::{MaybeStored, Ops};
-use model::command::{Command, CreateMessage, DeleteMessage, EditMessage, Origin};
+use crate::Ops;
+use crate::changes::{Change, ChangeOptions, deleted};
+use crate::idempotency::fingerprint;
+use crate::maybe_stored::{MAX_STORE_WAIT, MaybeStored};
+use crate::requests::{MessageEdit, Modification, NewMessage, NewObject, Target, edited_revs};
+use crate::take_number::NumberRequest;
+use model::command::Origin;
 use model::error::{Error, Result};
 use model::{
-    Accepted, AppId, ChatKey, Content, FixedFields, IdempotencyKey, InvalidValue, Message,
-    Metadata, Millis, Number, Rev, Scope, TenantId, Usage, clock, text_bytes,
+    Accepted, ChatKey, IdempotencyKey, InvalidValue, Message, Millis, Number, Rev, Scope, TenantId,
+    clock,
 };
 use ports::{MessagePage, Window};
-use serde::Serialize;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// How far a client's clock may be ahead of the server's.
 const MAX_CLOCK_LEAD_MS: i64 = 5 * 60 * 1_000;
-/// How many edits that would empty their message may wait for an earlier edit at the same time. Most of them wait in vain, so
-/// they must not take the places of other requests. An application uses only the places of one group, which leaves those of the
-/// other groups to others.
-static EMPTYING: [Semaphore; 32] = [const { Semaphore::const_new(4) }; 32];
-
-/// Its JSON is the fingerprint of the request. Absent fields are left out, so that a field can be
-/// added without changing the fingerprints of earlier requests.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct NewMessage {
-    pub content: Content,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub metadata: Option<Metadata>,
-    pub fixed: FixedFields,
-    /// The original time of an imported message. A time that is up to five minutes in the future
-    /// becomes the current one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub created_at: Option<Millis>,
-}
-
-/// `None` leaves a field unchanged, `Some(None)` clears it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MessageEdit {
-    pub content: Option<Content>,
-    pub metadata: Option<Option<Metadata>>,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessageStatus {
@@ -71,54 +45,30 @@ impl Ops {
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<Accepted> {
-        let accepted_at = clock::now();
-        // With the time that was sent, not the one that is stored, which differs between retries.
-        let fingerprint = fingerprint(key.as_ref(), &new);
-        let NewMessage {
-            content,
-            metadata,
-            fixed,
-            created_at,
-        } = new;
-        let latest = accepted_at.plus(MAX_CLOCK_LEAD_MS);
-        if created_at.is_some_and(|created_at| created_at > latest) {
+        let is_in_future = |created_at| created_at > clock::now().plus(MAX_CLOCK_LEAD_MS);
+        if new.created_at.is_some_and(is_in_future) {
             let problem = InvalidValue::new(
                 "is in the future",
                 "send a past time, or leave it out to use the current time",
             );
             return Err(Error::invalid("created_at", problem));
         }
-        let uid = self.uid(tenant, "message", &[chat], key.as_ref()).await?;
-        let stored = match key {
-            Some(_) => self.ports.store.message_by_uid(tenant, uid).await?,
-            None => None,
-        };
-        let chat = tenant.app().chat(chat);
+        let (key, chat) = (key.as_ref(), tenant.app().chat(chat));
         let request = NumberRequest {
             tenant,
             scope: Scope::Messages(chat),
-            uid,
-            fingerprint,
-            adds: Usage {
-                messages: 1,
-                bytes: Message::text_bytes(Some(&content), metadata.as_ref(), &fixed) as u64,
-            },
-            origin,
+            uid: self.uid(tenant, "message", &[chat.number], key).await?,
+            // With the time that was sent, not the one that is stored, which differs between retries.
+            fingerprint: fingerprint(key, &new),
+            adds: new.usage(),
         };
-        let command = move |number| {
-            Command::CreateMessage(CreateMessage {
-                retried: false,
-                key: chat.message(number),
-                uid,
-                fingerprint,
-                content,
-                metadata,
-                fixed,
-                created_at: created_at.map_or(accepted_at, |sent| sent.min(accepted_at)),
-                accepted_at,
-            })
-        };
-        self.accept(request, stored, command, None).await
+        if key.is_some()
+            && let Some(stored) = self.ports.store.message_by_uid(tenant, request.uid).await?
+        {
+            return request.replay(stored);
+        }
+        let new = NewObject::Message(chat, new);
+        self.accept_create(request, new, origin).await
     }
 
     /// Reads a message. If it was accepted but is not stored yet, waits up to `wait` for it.
@@ -129,7 +79,8 @@ impl Ops {
         number: Number,
         wait: Duration,
     ) -> Result<MaybeStored<Message>> {
-        MaybeStored::wait_until_stored(wait, || self.message_now(tenant, chat, number)).await
+        let read = || self.message_now(tenant, chat, number);
+        self.waiters.all.wait(wait, read).await
     }
 
     async fn message_now(
@@ -175,59 +126,30 @@ impl Ops {
         key: Option<IdempotencyKey>,
         options: ChangeOptions,
     ) -> Result<Change<Message>> {
-        let waiting = options.waiting();
-        let ChangeOptions {
-            if_match,
-            wait: _,
-            origin,
-        } = options;
-        let message = self.message_to_change(tenant, chat, number).await?;
-        let chat = tenant.app().chat(chat);
-        let revs = Scope::Revs(chat);
-        let objects = [chat.number, message.number];
-        let claim_uid = self
-            .uid(tenant, "edit_message", &objects, key.as_ref())
-            .await?;
-        if would_empty(&message, &edit) {
-            // A retry gets the answer of the first request, whatever has changed since.
-            let is_retry = key.is_some() && self.ports.numbers.is_claimed(revs, claim_uid).await?;
-            if !is_retry {
-                self.refuse_emptying(tenant, chat, &message, &edit).await?;
-            }
-        }
+        let (begun, key) = (options.begin(), key.as_ref());
+        let (message, target) = self.message_to_change(tenant, chat, number).await?;
+        let objects = [chat, target.number];
         // The metadata as a list: otherwise clearing it would look like not changing it.
-        let fields = (&edit.content, edit.metadata.as_slice(), &if_match);
-        let fingerprint = fingerprint(key.as_ref(), &fields);
+        let fields = (&edit.content, edit.metadata.as_slice(), &begun.if_match);
         let request = NumberRequest {
-            tenant,
-            scope: revs,
-            uid: claim_uid,
-            fingerprint,
-            adds: added_by(&edit, &message),
-            origin,
+            uid: self.uid(tenant, "edit_message", &objects, key).await?,
+            fingerprint: fingerprint(key, &fields),
+            adds: edit.added_to(&message),
+            ..NumberRequest::for_revision(tenant, target)
         };
-        let MessageEdit { content, metadata } = edit;
-        let (edits_content, edits_metadata) = (content.is_some(), metadata.is_some());
-        let (key, accepted_at) = (chat.message(message.number), clock::now());
-        let command = move |rev: Number| {
-            Command::EditMessage(EditMessage {
-                key,
-                rev: rev.into(),
-                content,
-                metadata,
-                accepted_at,
-                if_match,
-            })
+        // A retry gets the answer of the first request, whatever has changed since.
+        if edit.would_empty(&message) && !self.is_retry(&request).await? {
+            self.refuse_emptying(tenant, target.chat, &message, &edit)
+                .await?;
+        }
+        let (edits_content, edits_metadata) = (edit.content.is_some(), edit.metadata.is_some());
+        let read = |rev| async move {
+            let expected = edited_revs(rev, edits_content, edits_metadata);
+            let current = self.message_now(tenant, chat, target.number).await?;
+            Ok(current.filter(|message| message.field_revs.include(expected)))
         };
-        let changed = Some((message.number, message.uid));
-        let accepted = self.accept(request, None, command, changed).await?;
-        let expected = edited_revs(accepted.rev, edits_content, edits_metadata);
-        let read = || async {
-            let current = self.message_now(tenant, chat.number, message.number).await;
-            current.map(|current| current.filter(|message| message.field_revs.include(expected)))
-        };
-        self.wait_for_result(tenant, chat.number, accepted, waiting, read)
-            .await
+        let edit = Modification::EditMessage(edit);
+        self.change(begun, request, target, edit, read).await
     }
 
     pub async fn delete_message(
@@ -237,37 +159,12 @@ impl Ops {
         number: Number,
         options: ChangeOptions,
     ) -> Result<Change<()>> {
-        let waiting = options.waiting();
-        let ChangeOptions {
-            if_match,
-            wait: _,
-            origin,
-        } = options;
-        let message = self.message_to_change(tenant, chat, number).await?;
-        let chat = tenant.app().chat(chat);
-        let request = NumberRequest {
-            tenant,
-            scope: Scope::Revs(chat),
-            uid: message.uid,
-            fingerprint: None,
-            adds: Usage::default(),
-            origin,
-        };
-        let (key, accepted_at) = (chat.message(message.number), clock::now());
-        let command = move |rev: Number| {
-            Command::DeleteMessage(DeleteMessage {
-                key,
-                rev: rev.into(),
-                accepted_at,
-                if_match,
-            })
-        };
-        let changed = Some((message.number, message.uid));
-        let accepted = self.accept(request, None, command, changed).await?;
-        let read =
-            || async { deleted(self.message_now(tenant, chat.number, message.number).await) };
-        self.wait_for_result(tenant, chat.number, accepted, waiting, read)
-            .await
+        let begun = options.begin();
+        let (_, target) = self.message_to_change(tenant, chat, number).await?;
+        let request = NumberRequest::for_revision(tenant, target);
+        let read = |_| async move { deleted(self.message_now(tenant, chat, target.number).await) };
+        let delete = Modification::DeleteMessage;
+        self.change(begun, request, target, delete, read).await
     }
 
     /// Refuses an edit that removes the last of text and metadata. An earlier edit that adds some may be accepted but not
@@ -283,10 +180,10 @@ impl Ops {
         if last_rev > message.rev.get() {
             let read = || async {
                 let current = self.message_now(tenant, chat.number, message.number).await;
-                current.map(|current| current.filter(|message| !would_empty(message, edit)))
+                current.map(|current| current.filter(|message| !edit.would_empty(message)))
             };
-            let places = emptying_places(chat.app);
-            let current = MaybeStored::wait_among(places, MAX_STORE_WAIT, read).await?;
+            let limit = self.waiters.emptying(chat.app);
+            let current = limit.wait(MAX_STORE_WAIT, read).await?;
             if matches!(current, MaybeStored::Stored(_)) {
                 return Ok(());
             }
@@ -302,16 +199,24 @@ impl Ops {
         Err(Error::invalid(field, problem))
     }
 
+    /// The response contains the message's uid, so the message has to be stored.
     async fn message_to_change(
         &self,
         tenant: TenantId,
         chat: Number,
         number: Number,
-    ) -> Result<Message> {
-        // The response contains the message's uid, so the message has to be stored.
-        self.message(tenant, chat, number, MAX_STORE_WAIT)
+    ) -> Result<(Message, Target)> {
+        let message = self
+            .message(tenant, chat, number, MAX_STORE_WAIT)
             .await?
-            .stored()
+            .stored()?;
+        let target = Target {
+            chat: tenant.app().chat(chat),
+            // Not `number`, which may be an alias.
+            number: message.number,
+            uid: message.uid,
+        };
+        Ok((message, target))
     }
 
     pub async fn message_status(
@@ -344,45 +249,5 @@ impl Ops {
             Err(Error::NeverStored { .. }) => Ok(not_stored(Status::Voided)),
             Err(error) => Err(error),
         }
-    }
-}
-
-fn emptying_places(app: AppId) -> &'static Semaphore {
-    // The id is random.
-    let [random, ..] = app.get().to_le_bytes();
-    &EMPTYING[usize::from(random) % EMPTYING.len()]
-}
-
-fn would_empty(message: &Message, edit: &MessageEdit) -> bool {
-    let content = edit.content.as_ref().unwrap_or(&message.content);
-    let metadata = edit.metadata.as_ref().unwrap_or(&message.metadata);
-    Message::would_be_empty(content, metadata.as_ref())
-}
-
-/// How much longer the edit makes the message.
-fn added_by(edit: &MessageEdit, message: &Message) -> Usage {
-    let content = edit.content.as_ref().unwrap_or(&message.content);
-    let metadata = edit.metadata.as_ref().unwrap_or(&message.metadata);
-    let size = |content: &Content, metadata: &Option<Metadata>| {
-        let metadata = metadata.as_ref().map(Metadata::as_str);
-        text_bytes([Some(content.as_str()), metadata]) as u64
-    };
-    Usage {
-        messages: 0,
-        bytes: size(content, metadata).saturating_sub(size(&message.content, &message.metadata)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_application_whose_edits_empty_messages_leaves_places_to_others() {
-        let places = |app| emptying_places(AppId::from_stored(app));
-        while let Ok(place) = places(1).try_acquire() {
-            place.forget();
-        }
-        assert!(places(2).try_acquire().is_ok());
     }
 }

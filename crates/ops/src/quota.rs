@@ -4,7 +4,7 @@
 //! the last fold, so an application can exceed its quota by what it sends until both are repeated.
 
 use crate::Ops;
-use crate::accept::NumberRequest;
+use crate::take_number::NumberRequest;
 use model::error::{Error, Result};
 use model::{Application, Quota, TenantId, Usage, clock};
 
@@ -30,10 +30,7 @@ impl Ops {
         let Some(exceeded) = exceeded(known.quota, known.used, request.adds) else {
             return Ok(());
         };
-        let numbers = &self.ports.numbers;
-        let is_retry =
-            request.fingerprint.is_some() && numbers.is_claimed(request.scope, request.uid).await?;
-        if is_retry {
+        if self.is_retry(request).await? {
             return Ok(());
         }
         tracing::info!(app.id = request.tenant.app().get(), error = %exceeded, "refused: quota exceeded");

@@ -3,6 +3,7 @@
 use crate::cpu::CpuLimiter;
 use crate::known_applications::KnownApplications;
 use crate::live::Hub;
+use crate::maybe_stored::Waiters;
 use ports::Ports;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ pub struct Ops {
     pub(crate) ports: Arc<Ports>,
     pub(crate) known: Arc<KnownApplications>,
     pub(crate) cpu: Arc<CpuLimiter>,
+    pub(crate) waiters: Arc<Waiters>,
     pub(crate) hub: Arc<Hub>,
 }
 
@@ -22,6 +24,7 @@ impl Ops {
             ports: Arc::new(ports),
             known: Arc::default(),
             cpu: Arc::default(),
+            waiters: Arc::default(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides how commands change the existing rows. The result is a `Plan`.
 
 use super::changes::changes_to_log;
-use crate::changes::edited_revs;
+use crate::requests::edited_revs;
 use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
