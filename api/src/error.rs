@@ -214,6 +214,7 @@ impl From<Error> for HttpProblem {
                 )
             }
             Error::Unauthenticated => Self::unauthenticated(),
+            Error::Forbidden(why) => Self::new(ProblemType::Forbidden, why),
             error @ Error::InvalidUserToken(_) => Self::new(
                 ProblemType::Unauthenticated,
                 format!("{error}; get a new one from your backend, which calls POST ../tokens"),

@@ -22,7 +22,7 @@ use model::command::Origin;
 use model::error::Error;
 use model::user_tokens::is_user_token;
 use model::{Access, IdempotencyKey, KeyId, TenantId, User, clock};
-use ops::{Caller, Credential};
+use ops::{Action, Caller, Credential, Role};
 use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::json;
@@ -38,12 +38,18 @@ pub(crate) struct TenantRequest {
     pub(crate) user: Option<User>,
     /// The application's key that was sent.
     pub(crate) key: Option<KeyId>,
+    access: Access,
     /// The path and query as the client sent them.
     pub(crate) uri: Uri,
     context: Arc<RequestContext>,
 }
 
 impl TenantRequest {
+    pub(crate) fn role(&self) -> Role<'_> {
+        let application = Role::Application(self.access);
+        self.user.as_ref().map_or(application, Role::User)
+    }
+
     pub(crate) fn origin(&self) -> Origin {
         self.context.origin()
     }
@@ -76,7 +82,7 @@ impl Describe for TenantRequest {
     }
 }
 
-/// Like `TenantRequest`, but also from users. The handler restricts them.
+/// Like `TenantRequest`, but also from users. The handler passes on their `role` or name.
 pub(crate) struct CallerRequest(pub(crate) TenantRequest);
 
 impl FromRequestParts<Arc<ApiState>> for CallerRequest {
@@ -110,11 +116,11 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
         let CallerRequest(request) = CallerRequest::from_request_parts(parts, api).await?;
-        if let Some(user) = &request.user {
+        if request.user.is_some() {
             let [chat] = path_numbers(parts, [CHAT]).await?;
-            if !api.ops.is_member(request.id, chat, user).await? {
-                return Err(HttpProblem::not_found());
-            }
+            api.ops
+                .authorize_chat(request.id, request.role(), chat)
+                .await?;
         }
         Ok(Self(request))
     }
@@ -175,10 +181,8 @@ async fn authenticate_application(
     token: String,
 ) -> Result<TenantRequest, HttpProblem> {
     let request = authenticate(api, parts, token).await?;
-    match request.user {
-        None => Ok(request),
-        Some(_) => Err(HttpProblem::not_found()),
-    }
+    request.role().check(Action::Manage)?;
+    Ok(request)
 }
 
 /// Authenticates the request for the application `token`, then counts it against the rate limits of the application or the
@@ -204,20 +208,19 @@ async fn authenticate(
         None => RateLimitKey::Application(app),
     };
     limits::count(api, &context, limited).await?;
-    if caller.access == Access::Read && !parts.method.is_safe() {
-        return Err(HttpProblem::new(
-            ProblemType::Forbidden,
-            "this key can only read; send a key whose access is 'write'",
-        ));
-    }
-    Ok(TenantRequest {
+    let request = TenantRequest {
         id: caller.tenant,
         token,
         user,
         key: caller.key,
+        access: caller.access,
         uri: parts.uri.clone(),
         context,
-    })
+    };
+    if !parts.method.is_safe() {
+        request.role().check(Action::Write)?;
+    }
+    Ok(request)
 }
 
 /// Verifies the credentials in these headers for the application `token`.

@@ -23,7 +23,7 @@ use ports::Window;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{Accepted, Message, MessageList, MessageStatus, NotYetStored, ProblemType, Status};
+use wire::{Accepted, Message, MessageList, MessageStatus, NotYetStored, Status};
 
 pub(super) fn routes() -> Vec<Route> {
     routes!("messages":
@@ -183,11 +183,9 @@ async fn create_message(
     ChatNumber(chat): ChatNumber,
     _: NoQuery,
     CreateHeaders(key, wait): CreateHeaders,
-    ParsedBody(mut message): ParsedBody<NewMessage>,
+    ParsedBody(message): ParsedBody<NewMessage>,
 ) -> Result<Response, HttpProblem> {
-    if let Some(user) = &tenant.user {
-        message = message.by_user(user)?;
-    }
+    let message = message.sent_by(tenant.role())?;
     let (key, origin) = (tenant.own_key(key), tenant.origin());
     let message = api
         .ops
@@ -335,7 +333,9 @@ async fn edit_message(
     EditHeaders(key, headers): EditHeaders,
     EditBody(edit): EditBody<MessageEdit>,
 ) -> Result<Response, HttpProblem> {
-    require_author(&api, &tenant, chat, number).await?;
+    api.ops
+        .authorize_change(tenant.id, tenant.role(), chat, number)
+        .await?;
     let (key, wait, path) = (tenant.own_key(key), headers.wait, tenant.uri.path());
     let Some(edit) = edit else {
         let read = |wait| api.ops.message(tenant.id, chat, number, wait);
@@ -373,30 +373,13 @@ async fn delete_message(
     DeleteHeaders(headers): DeleteHeaders,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    require_author(&api, &tenant, chat, number).await?;
+    api.ops
+        .authorize_change(tenant.id, tenant.role(), chat, number)
+        .await?;
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());
     let deletion = api.ops.delete_message(tenant.id, chat, number, options);
     Ok(wait.add_to(deleted(tenant.uri.path(), deletion.await?)))
-}
-
-/// Users can change only their own messages.
-async fn require_author(
-    api: &ApiState,
-    tenant: &TenantRequest,
-    chat: Number,
-    message: Number,
-) -> Result<(), HttpProblem> {
-    let Some(user) = &tenant.user else {
-        return Ok(());
-    };
-    match api.ops.is_author(tenant.id, chat, message, user).await? {
-        true => Ok(()),
-        false => Err(HttpProblem::new(
-            ProblemType::Forbidden,
-            "users can change only their own messages",
-        )),
-    }
 }
 
 /// Show the status of a message.

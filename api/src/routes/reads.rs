@@ -2,7 +2,7 @@
 
 use super::Route;
 use crate::error::HttpProblem;
-use crate::request::auth::{CallerRequest, ChatRequest, TenantRequest};
+use crate::request::auth::{CallerRequest, ChatRequest};
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::AlreadyIdempotent;
@@ -14,9 +14,10 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::rates::Rate;
-use model::{Number, SignalKind, User, clock};
+use model::{Number, SignalKind, clock};
+use ops::Action;
 use std::sync::Arc;
-use wire::{List, MemberChat, ProblemType};
+use wire::{List, MemberChat};
 
 type MemberChatList = List<MemberChat>;
 
@@ -70,9 +71,7 @@ async fn list_chats_of_user(
     // The chats of another user are not found, whatever the query is.
     query: Result<ParsedQuery<ChatsQuery>, HttpProblem>,
 ) -> Result<ListResponse, HttpProblem> {
-    if tenant.user.as_ref().is_some_and(|caller| *caller != user) {
-        return Err(HttpProblem::not_found());
-    }
+    tenant.role().check(Action::ListChatsOf(&user))?;
     let ParsedQuery(ChatsQuery { after, limit }) = query?;
     let page = api
         .ops
@@ -102,7 +101,7 @@ async fn mark_read(
     _: AlreadyIdempotent,
     ParsedBody(ReadPosition { through }): ParsedBody<ReadPosition>,
 ) -> Result<Response, HttpProblem> {
-    let user = require_user(&tenant)?;
+    let user = tenant.role().acting_user()?;
     api.ops.mark_read(tenant.id, chat, user, through).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -124,18 +123,11 @@ async fn report_typing(
     _: AlreadyIdempotent,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let user = require_user(&tenant)?;
+    let user = tenant.role().acting_user()?;
     let key = format!("typing:{}:{}", tenant.id.app().get(), user.as_str());
     let rate = Rate::per_second(1).expect("the rate is valid");
     if api.limiter.take(&key, rate, clock::now()).await.allowed {
         api.ops.signal(tenant.id, chat, user, SignalKind::Typing);
     }
     Ok(StatusCode::NO_CONTENT.into_response())
-}
-
-fn require_user(tenant: &TenantRequest) -> Result<&User, HttpProblem> {
-    tenant.user.as_ref().ok_or_else(|| {
-        let detail = "this needs the token of a user, not a key";
-        HttpProblem::new(ProblemType::Forbidden, detail)
-    })
 }

@@ -9,7 +9,7 @@ use crate::responses::ListResponse;
 use crate::state::ApiState;
 use axum::extract::State;
 use model::{Author, InvalidValue, Millis, Number};
-use ops::SearchInput;
+use ops::{Action, SearchInput};
 use ports::{Position, Sort};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -69,7 +69,7 @@ pub(super) async fn search(
     let messages = found.messages.into_iter().map(|hit| FoundMessage {
         message_number: hit.message.number.get(),
         message: hit.message.into(),
-        score: tenant.user.is_none().then_some(hit.score),
+        score: tenant.role().may(Action::SeeScores).then_some(hit.score),
         highlight: hit.highlight,
     });
     let result = SearchResult {

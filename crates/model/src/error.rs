@@ -44,6 +44,9 @@ pub enum Error {
     /// The token of a user is not valid. The user needs a new one.
     #[error("the user token {0}")]
     InvalidUserToken(#[from] InvalidUserToken),
+    /// The caller may not do this. The text is for clients.
+    #[error("{0}")]
+    Forbidden(&'static str),
     /// Another request with the same idempotency key is in progress.
     #[error("another request with this idempotency key is in progress")]
     InFlight { retry_after_ms: u64 },

@@ -1,10 +1,9 @@
-//! Users: which chats they can access, what they may do there, and what they have read.
+//! Users: their memberships, what they have read, and the look-ups that `rights` needs.
 
+use crate::rights::{Action, Role};
 use crate::{NewMessage, Ops};
-use model::error::{Error, Result};
-use model::{
-    Author, InvalidValue, Member, MemberChat, Number, Page, Signal, SignalKind, TenantId, User,
-};
+use model::error::Result;
+use model::{Member, MemberChat, Number, Page, Signal, SignalKind, TenantId, User};
 use ports::Notification;
 use ports::retry::retry_conflicts;
 use std::time::Duration;
@@ -52,8 +51,18 @@ impl Ops {
         self.ports.notifier.notify(notification);
     }
 
-    pub async fn is_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-        self.ports.store.is_member(tenant, chat, user).await
+    /// Fails unless the caller may read a chat and write in it.
+    pub async fn authorize_chat(
+        &self,
+        tenant: TenantId,
+        role: Role<'_>,
+        chat: Number,
+    ) -> Result<()> {
+        let is_member = match role.user() {
+            Some(user) => self.ports.store.is_member(tenant, chat, user).await?,
+            None => false,
+        };
+        role.check(Action::UseChat { is_member })
     }
 
     /// The live chats of a user with numbers above `after`, ascending.
@@ -95,28 +104,34 @@ impl Ops {
         self.ports.notifier.notify(signal.into());
     }
 
-    /// Whether the user has written this message.
-    pub async fn is_author(
+    /// Fails unless the caller may edit or delete this message.
+    pub async fn authorize_change(
         &self,
         tenant: TenantId,
+        role: Role<'_>,
         chat: Number,
-        message: Number,
-        user: &User,
-    ) -> Result<bool> {
-        let message = self.message(tenant, chat, message, AUTHOR_WAIT);
-        let author = message.await?.stored()?.fixed.author;
-        Ok(author == Some(Author::from(user)))
+        number: Number,
+    ) -> Result<()> {
+        // The message is read only if its author matters.
+        if role.may(Action::ChangeMessage { author: None }) {
+            return Ok(());
+        }
+        let message = self.message(tenant, chat, number, AUTHOR_WAIT).await?;
+        let message = message.stored()?;
+        let author = message.fixed.author.as_ref();
+        role.check(Action::ChangeMessage { author })
     }
 }
 
 impl NewMessage {
-    /// The message as the user sends it, whatever author it names. Only the application can import old messages.
-    pub fn by_user(mut self, user: &User) -> Result<Self> {
+    /// The message as this caller may send it. A user is its author, whatever author it names.
+    pub fn sent_by(mut self, role: Role<'_>) -> Result<Self> {
         if self.created_at.is_some() {
-            let problem = InvalidValue::new("needs the application's key", "leave it out");
-            return Err(Error::invalid("created_at", problem));
+            role.check(Action::ImportMessage)?;
         }
-        self.fixed.author = Some(user.into());
+        if let Some(user) = role.user() {
+            self.fixed.author = Some(user.into());
+        }
         Ok(self)
     }
 }
