@@ -8,13 +8,15 @@ use crate::batch::{self, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, Queue, VERSION};
+use model::command::{
+    Command, DeadLetterReason, DecodeError, Envelope, IndexRows, Origin, Queue, VERSION,
+};
 use model::error::Error;
 use model::rows::CommandOutcome;
 use model::{MessageKey, Millis, clock};
 use ops::index;
 use ops::persist::{self, CommandResult};
-use ports::{Delivery, WorkerPorts};
+use ports::{Delivery, Settlement, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -170,36 +172,29 @@ async fn process_batch(
     let mut to_index = Vec::new();
     let mut accepted: Vec<Millis> = Vec::new();
     let mut has_newer_command = false;
-    for mut delivery in batch {
-        let command = take_command(&mut delivery);
+    for delivery in batch {
+        let (envelope, settlement) = (delivery.envelope, delivery.settlement);
+        let command = envelope.map(|envelope| envelope.command);
         accepted.extend(command.as_ref().map(Command::accepted_at));
         match command {
-            Ok(Command::IndexRows(IndexRows { rows, .. })) => to_index.push((rows, delivery)),
+            Ok(Command::IndexRows(IndexRows { rows, .. })) => to_index.push((rows, settlement)),
             Ok(command) => {
                 commands.push(command);
-                to_store.push(delivery);
+                to_store.push(settlement);
             }
-            Err(model::command::DecodeError::Newer(version)) => {
+            Err(DecodeError::Newer(version)) => {
                 tracing::warn!(
                     queue = queue.name(),
                     version,
                     "a command of a newer version is left to a newer worker"
                 );
-                delivery
-                    .nack(Error::Busy(
-                        "the command's version is newer than this worker".into(),
-                    ))
-                    .await;
+                let why = "the command's version is newer than this worker";
+                settlement.nack(Error::Busy(why.into())).await;
                 has_newer_command = true;
             }
             Err(malformed) => {
-                dead_letter(
-                    queue,
-                    delivery,
-                    DeadLetterReason::Decode,
-                    malformed.to_string(),
-                )
-                .await
+                let detail = malformed.to_string();
+                dead_letter(queue, settlement, DeadLetterReason::Decode, detail).await;
             }
         }
     }
@@ -222,17 +217,14 @@ async fn process_batch(
     }
 }
 
-/// Moves the command out of the delivery, which is then needed only for its settlement.
-fn take_command(delivery: &mut Delivery) -> Result<Command, model::command::DecodeError> {
-    let taken = Err(model::command::DecodeError::Malformed(
-        "taken already".into(),
-    ));
-    std::mem::replace(&mut delivery.envelope, taken).map(|envelope| envelope.command)
-}
-
-async fn dead_letter(queue: Queue, delivery: Delivery, reason: DeadLetterReason, detail: String) {
+async fn dead_letter(
+    queue: Queue,
+    settlement: Settlement,
+    reason: DeadLetterReason,
+    detail: String,
+) {
     metrics::dead_lettered(queue, reason);
-    if let Err(error) = delivery.dead_letter(reason, detail).await {
+    if let Err(error) = settlement.dead_letter(reason, detail).await {
         tracing::error!(
             queue = queue.name(),
             reason = reason.as_str(),
@@ -250,7 +242,7 @@ async fn store_batch(
     ports: &WorkerPorts,
     queue: Queue,
     commands: Vec<Command>,
-    batch: Vec<Delivery>,
+    batch: Vec<Settlement>,
     origin: Origin,
     storing: StoringBatch<'_>,
 ) -> Option<Error> {
@@ -264,17 +256,17 @@ async fn store_batch(
         .notify(commands.iter().filter_map(Command::app).collect());
     let published = publish_rows(ports, rows, accepted_at, origin).await;
     let mut failure = None;
-    for (delivery, result) in batch.into_iter().zip(results) {
+    for (settlement, result) in batch.into_iter().zip(results) {
         match (result, &published) {
             (CommandResult::Done(CommandOutcome::Collision), _) => {
                 let detail = "another object is stored under this number".to_owned();
-                dead_letter(queue, delivery, DeadLetterReason::Collision, detail).await;
+                dead_letter(queue, settlement, DeadLetterReason::Collision, detail).await;
             }
-            (CommandResult::Done(_), Ok(())) => delivery.ack().await,
+            (CommandResult::Done(_), Ok(())) => settlement.ack().await,
             // Stored, but the index command was not confirmed. When the command is delivered again, its row
             // is found and the index command is published again.
             (CommandResult::Done(_), Err(error)) => {
-                delivery
+                settlement
                     .nack(Error::OutcomeUnknown {
                         number: None,
                         uid: None,
@@ -283,14 +275,14 @@ async fn store_batch(
                 failure.get_or_insert_with(|| Error::Busy(error.to_string()));
             }
             (CommandResult::Refused(detail), _) => {
-                dead_letter(queue, delivery, DeadLetterReason::Refused, detail).await
+                dead_letter(queue, settlement, DeadLetterReason::Refused, detail).await
             }
             (CommandResult::Failed(detail), _) => {
-                dead_letter(queue, delivery, DeadLetterReason::Failed, detail).await
+                dead_letter(queue, settlement, DeadLetterReason::Failed, detail).await
             }
             (CommandResult::NotDone(error), _) => {
                 failure.get_or_insert_with(|| Error::Busy(error.to_string()));
-                delivery.nack(error).await;
+                settlement.nack(error).await;
             }
         }
     }
@@ -320,7 +312,7 @@ async fn publish_rows(
 /// was not acknowledged.
 async fn index_batch(
     ports: &WorkerPorts,
-    batch: Vec<(Vec<MessageKey>, Delivery)>,
+    batch: Vec<(Vec<MessageKey>, Settlement)>,
 ) -> Option<Error> {
     if batch.is_empty() {
         return None;
@@ -332,24 +324,20 @@ async fn index_batch(
     let keys: Vec<MessageKey> = keys.into_iter().collect();
     match index::index_rows(&*ports.store, &*ports.search, &keys).await {
         Ok(not_indexed) => {
-            for (rows, delivery) in batch {
-                match rows.iter().any(|row| not_indexed.contains(row)) {
-                    false => delivery.ack().await,
-                    true => {
-                        delivery
-                            .nack(Error::Busy(
-                                "not every row of the command was indexed".into(),
-                            ))
-                            .await
-                    }
+            for (rows, settlement) in batch {
+                if rows.iter().any(|row| not_indexed.contains(row)) {
+                    let why = "not every row of the command was indexed";
+                    settlement.nack(Error::Busy(why.into())).await;
+                } else {
+                    settlement.ack().await;
                 }
             }
             (!not_indexed.is_empty())
                 .then(|| Error::Busy(format!("{} rows were not indexed", not_indexed.len())))
         }
         Err(error) => {
-            for (_, delivery) in batch {
-                delivery.nack(Error::Busy(error.to_string())).await;
+            for (_, settlement) in batch {
+                settlement.nack(Error::Busy(error.to_string())).await;
             }
             Some(error)
         }

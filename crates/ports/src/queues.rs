@@ -41,14 +41,17 @@ pub trait Deliveries: Send {
     async fn cancel(&mut self);
 }
 
-/// A message taken from a queue. The consumer must call exactly one of `ack`, `nack` and `dead_letter`. If it
-/// drops the delivery instead, `Settle::abandoned` is called.
+/// A message taken from a queue.
 pub struct Delivery {
     pub envelope: Result<Envelope, DecodeError>,
     /// How often the message was delivered before.
     pub attempts: u32,
-    settle: Option<Box<dyn Settle>>,
+    pub settlement: Settlement,
 }
+
+/// The consumer of a delivery must call one of `ack`, `nack` and `dead_letter`. If it drops the
+/// settlement instead, `Settle::abandoned` is called.
+pub struct Settlement(Option<Box<dyn Settle>>);
 
 #[async_trait]
 pub trait Settle: Send {
@@ -74,12 +77,14 @@ impl Delivery {
         Self {
             envelope,
             attempts,
-            settle: Some(settle),
+            settlement: Settlement(Some(settle)),
         }
     }
+}
 
+impl Settlement {
     fn settle(&mut self) -> Box<dyn Settle> {
-        self.settle
+        self.0
             .take()
             .expect("a delivery is settled once, because settling consumes it")
     }
@@ -97,9 +102,9 @@ impl Delivery {
     }
 }
 
-impl Drop for Delivery {
+impl Drop for Settlement {
     fn drop(&mut self) {
-        if let Some(settle) = self.settle.take() {
+        if let Some(settle) = self.0.take() {
             settle.abandoned();
         }
     }

@@ -95,7 +95,7 @@ pub(crate) async fn a_command_arrives_unchanged_in_its_queue(queue: QueuePorts) 
         let delivery = next_delivery(&mut *deliveries).await;
         assert_eq!(delivery.envelope, Ok(envelope(command)));
         assert_eq!(delivery.attempts, 0);
-        delivery.ack().await;
+        delivery.settlement.ack().await;
         publish_result(published)
             .await
             .expect("an acked command is confirmed");
@@ -113,7 +113,7 @@ pub(crate) async fn commands_wait_for_a_consumer(queue: QueuePorts) {
     for _ in 1..=20 {
         let delivery = next_delivery(&mut *deliveries).await;
         seen.insert(key_of(&delivery).number.get());
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     assert_eq!(seen, (1..=20).collect());
     for published in join_all(published).await {
@@ -132,7 +132,7 @@ async fn expect_not_lost(
     let Err(error) = publish_result(published).await else {
         let redelivered = next_delivery(deliveries).await;
         assert_eq!(key_of(&redelivered), key);
-        redelivered.ack().await;
+        redelivered.settlement.ack().await;
         return None;
     };
     Some(error)
@@ -145,7 +145,10 @@ pub(crate) async fn a_nacked_command_is_redelivered_or_its_publisher_gets_the_er
     let published = queue.publish(message(new_chat(), 1)).await;
     let delivery = next_delivery(&mut *deliveries).await;
     let key = key_of(&delivery);
-    delivery.nack(Error::Busy("not now".into())).await;
+    delivery
+        .settlement
+        .nack(Error::Busy("not now".into()))
+        .await;
     let error = expect_not_lost(published, &mut *deliveries, key).await;
     assert!(matches!(error, None | Some(Error::Busy(_))), "{error:?}");
 }
@@ -182,6 +185,7 @@ pub(crate) async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
             "no earlier command is redelivered"
         );
         delivery
+            .settlement
             .dead_letter(reason, "for a test".into())
             .await
             .expect("dead_letter");
@@ -196,7 +200,7 @@ pub(crate) async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
     let published = queue.publish(message(chat, 9)).await;
     let delivery = next_delivery(&mut *deliveries).await;
     assert_eq!(key_of(&delivery).number, number(9));
-    delivery.ack().await;
+    delivery.settlement.ack().await;
     publish_result(published).await.expect("confirmed");
 }
 
@@ -213,11 +217,16 @@ pub(crate) async fn no_command_is_lost_when_deliveries_are_acked_nacked_or_dropp
                 while let Some(delivery) = deliveries.next().await {
                     let n = key_of(&delivery).number.get();
                     match rand::random_range(0..4) {
-                        0 => delivery.nack(Error::Busy("not now".into())).await,
+                        0 => {
+                            delivery
+                                .settlement
+                                .nack(Error::Busy("not now".into()))
+                                .await
+                        }
                         1 => drop(delivery),
                         _ => {
                             acked.lock().expect("no panic under this lock").insert(n);
-                            delivery.ack().await;
+                            delivery.settlement.ack().await;
                         }
                     }
                 }
@@ -262,7 +271,7 @@ pub(crate) async fn consumers_share_a_queue(queue: QueuePorts) {
         };
         let delivery = delivery.expect("the consumer has not ended");
         seen.push(key_of(&delivery).number.get());
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     seen.sort_unstable();
     assert_eq!(seen, (1..=40).collect::<Vec<_>>());
@@ -282,11 +291,11 @@ pub(crate) async fn a_cancelled_consumer_returns_its_prefetched_deliveries_and_l
     let mut deliveries = queue.consume(Queue::Messages);
     let delivery = next_delivery(&mut *deliveries).await;
     let mut seen = vec![key_of(&delivery).number.get()];
-    delivery.ack().await;
+    delivery.settlement.ack().await;
     deliveries.cancel().await;
     while let Some(delivery) = deliveries.next().await {
         seen.push(key_of(&delivery).number.get());
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     published.push(queue.publish(message(chat, 31)).await);
     for _ in 0..20 {
@@ -297,7 +306,7 @@ pub(crate) async fn a_cancelled_consumer_returns_its_prefetched_deliveries_and_l
     while seen.len() < 31 {
         let delivery = next_delivery(&mut *others).await;
         seen.push(key_of(&delivery).number.get());
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     seen.sort_unstable();
     assert_eq!(seen, (1..=31).collect::<Vec<_>>());
@@ -331,7 +340,7 @@ pub(crate) async fn an_aborted_wait_for_a_delivery_loses_none(queue: QueuePorts)
         };
         if let Some(delivery) = polled {
             seen.push(key_of(&delivery).number.get());
-            delivery.ack().await;
+            delivery.settlement.ack().await;
         }
     }
     seen.sort_unstable();
@@ -378,7 +387,7 @@ pub(crate) async fn a_queue_with_an_unacknowledged_delivery_is_not_at_rest(queue
         !was_idle_since(moment).await,
         "a delivery is unacknowledged"
     );
-    delivery.ack().await;
+    delivery.settlement.ack().await;
     publish_result(published).await.expect("confirmed");
     let acknowledged = "every delivery is acknowledged";
     eventually(acknowledged, || was_idle_since(moment)).await;
@@ -386,7 +395,7 @@ pub(crate) async fn a_queue_with_an_unacknowledged_delivery_is_not_at_rest(queue
     let published = queue.publish(message(new_chat(), 2)).await;
     let delivery = next_delivery(&mut *deliveries).await;
     assert!(was_idle_since(moment).await);
-    delivery.ack().await;
+    delivery.settlement.ack().await;
     publish_result(published).await.expect("confirmed");
 }
 
@@ -403,7 +412,7 @@ async fn expect_rows(deliveries: &mut dyn Deliveries, expected: &BTreeSet<Messag
             panic!("expected an index command: {:?}", delivery.envelope);
         };
         seen.extend(rows.iter().copied());
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
 }
 
@@ -437,6 +446,7 @@ pub(crate) async fn nacked_or_dropped_rows_for_the_index_are_redelivered(queue: 
     let mut deliveries = queue.consume(Queue::Indexing);
     next_delivery(&mut *deliveries)
         .await
+        .settlement
         .nack(Error::Busy("not now".into()))
         .await;
     drop(next_delivery(&mut *deliveries).await);

@@ -63,7 +63,7 @@ async fn a_worker_can_publish_while_publishers_occupy_every_slot() {
     // It is still the same queue.
     let mut deliveries = worker.consume(Queue::Messages);
     for published in published {
-        deliveries.next().await.unwrap().ack().await;
+        deliveries.next().await.unwrap().settlement.ack().await;
         published.await.unwrap().unwrap();
     }
     queue.slot().await.unwrap();
@@ -78,6 +78,6 @@ async fn a_cancelled_publish_occupies_its_slot_until_its_command_is_settled() {
     }
     assert!(matches!(queue.slot().await, Err(Error::Busy(_))));
     let mut deliveries = queue.consume(Queue::Messages);
-    deliveries.next().await.unwrap().ack().await;
+    deliveries.next().await.unwrap().settlement.ack().await;
     queue.slot().await.unwrap();
 }

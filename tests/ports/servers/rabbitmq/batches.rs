@@ -27,7 +27,7 @@ async fn ack_the_rest(deliveries: &mut dyn Deliveries) -> Vec<(u64, u32)> {
     let mut rest = Vec::new();
     while let Some(delivery) = deliveries.next().await {
         rest.push((number_of(&delivery), delivery.attempts));
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     rest
 }
@@ -40,13 +40,13 @@ async fn a_message_is_acknowledged_once_all_its_commands_are_settled() {
         let mut deliveries = consume(&queue, Queue::Messages).await;
         let first = next_delivery(&mut *deliveries).await;
         let second = next_delivery(&mut *deliveries).await;
-        first.ack().await;
+        first.settlement.ack().await;
         // A crash of the worker has the same effect.
         drop(second);
         for n in [1, 2] {
             let delivery = next_delivery(&mut *deliveries).await;
             assert_eq!((number_of(&delivery), delivery.attempts), (n, 1));
-            delivery.ack().await;
+            delivery.settlement.ack().await;
         }
         assert_eq!(ack_the_rest(&mut *deliveries).await, []);
         drop(deliveries);
@@ -67,13 +67,18 @@ async fn only_the_nacked_command_of_a_message_is_delivered_again() {
             let delivery = next_delivery(&mut *deliveries).await;
             assert_eq!(number_of(&delivery), n);
             match n {
-                2 => delivery.nack(Error::Busy("not now".into())).await,
-                _ => delivery.ack().await,
+                2 => {
+                    delivery
+                        .settlement
+                        .nack(Error::Busy("not now".into()))
+                        .await
+                }
+                _ => delivery.settlement.ack().await,
             }
         }
         let again = next_delivery(&mut *deliveries).await;
         assert_eq!((number_of(&again), again.attempts), (2, 0));
-        again.ack().await;
+        again.settlement.ack().await;
         assert_eq!(ack_the_rest(&mut *deliveries).await, []);
     })
     .await;
@@ -88,6 +93,7 @@ async fn only_the_refused_command_of_a_message_becomes_a_dead_letter() {
         let refused = next_delivery(&mut *deliveries).await;
         let reason = DeadLetterReason::Refused;
         refused
+            .settlement
             .dead_letter(reason, "too long".into())
             .await
             .unwrap();
@@ -111,7 +117,7 @@ async fn the_command_that_crashes_workers_is_separated_from_the_others_of_its_me
             let delivery = next_delivery(&mut *deliveries).await;
             match number_of(&delivery) {
                 7 => crashes += 1,
-                _ => delivery.ack().await,
+                _ => delivery.settlement.ack().await,
             }
         }
         let letters = loop {

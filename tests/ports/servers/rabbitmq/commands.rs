@@ -107,6 +107,6 @@ pub(crate) async fn ack_until(
             );
         };
         wanted.remove(&number_of(&delivery));
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
 }

@@ -51,7 +51,7 @@ async fn only_a_broker_with_a_trusted_certificate_is_used() {
         wait_until_ready(&queue).await;
         publish(&queue, message(1)).await.unwrap();
         let mut deliveries = consume(&queue, Queue::Messages).await;
-        next_delivery(&mut *deliveries).await.ack().await;
+        next_delivery(&mut *deliveries).await.settlement.ack().await;
 
         // Without `ca_pem` only the system's authorities are trusted, and none of them signed the
         // certificate.
@@ -108,7 +108,7 @@ async fn a_broker_that_starts_later_is_found() {
         });
         wait_until_ready(&queue).await;
         publish(&queue, message(1)).await.unwrap();
-        next_delivery(&mut *deliveries).await.ack().await;
+        next_delivery(&mut *deliveries).await.settlement.ack().await;
         proxy.abort();
     })
     .await;

@@ -173,11 +173,11 @@ async fn a_memory_alarm_stops_publishing_but_not_acknowledgements() {
     }
     assert!(queue.ready().await.is_err());
     // Consuming still works during the alarm.
-    first.ack().await;
+    first.settlement.ack().await;
     ack_until(&mut *deliveries, [2, 3].into()).await;
     deliveries.cancel().await;
     while let Some(delivery) = deliveries.next().await {
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     }
     broker.client(&["rabbitmqctl", "set_vm_memory_high_watermark", "0.6"]);
     wait_until_ready(&queue).await;

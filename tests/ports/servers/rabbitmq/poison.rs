@@ -35,6 +35,7 @@ async fn a_nacked_command_does_not_count_as_a_crash() {
             let delivery = next_delivery(&mut *deliveries).await;
             assert_eq!(delivery.attempts, 0);
             delivery
+                .settlement
                 .nack(Error::Busy("the store is unavailable".into()))
                 .await;
         }
@@ -60,7 +61,7 @@ async fn a_command_that_crashes_every_worker_is_tried_alone_and_then_becomes_a_d
                 7 => dropped.push(delivery.attempts),
                 n => {
                     acked.push(n);
-                    delivery.ack().await;
+                    delivery.settlement.ack().await;
                 }
             }
         }
@@ -110,10 +111,10 @@ async fn a_suspect_is_delivered_only_while_no_other_delivery_is_unsettled() {
                     1,
                     "the suspect was delivered together with another command"
                 );
-                beside.ack().await;
+                beside.settlement.ack().await;
             }
             order.push(number_of(&delivery));
-            delivery.ack().await;
+            delivery.settlement.ack().await;
             order.retain(|&n| n == 1 || n == 2);
         }
         order.sort_unstable();
@@ -134,14 +135,17 @@ async fn a_command_of_a_newer_version_waits_for_a_newer_worker() {
             let delivery = next_delivery(&mut *deliveries).await;
             assert_eq!(delivery.envelope, Err(DecodeError::Newer(VERSION + 1)));
             assert_eq!(delivery.attempts, 0, "its deliveries are not counted");
-            delivery.nack(Error::Busy("too new".into())).await;
+            delivery
+                .settlement
+                .nack(Error::Busy("too new".into()))
+                .await;
         }
         deliveries.cancel().await;
         drop(deliveries);
         let mut others = consume(&queue, Queue::Messages).await;
         let delivery = next_delivery(&mut *others).await;
         assert_eq!(delivery.envelope, Err(DecodeError::Newer(VERSION + 1)));
-        delivery.ack().await;
+        delivery.settlement.ack().await;
         assert_eq!(queue.dead_letters(10).await.unwrap(), []);
     })
     .await;
@@ -156,7 +160,7 @@ async fn a_worker_can_publish_as_soon_as_it_receives_a_delivery() {
             let mut deliveries = consume(&queue, Queue::Messages).await;
             let delivery = next_delivery(&mut *deliveries).await;
             publish(&queue, message(2)).await.unwrap();
-            delivery.ack().await;
+            delivery.settlement.ack().await;
         }
     })
     .await;
@@ -175,7 +179,7 @@ async fn after_a_clean_stop_no_settled_command_is_redelivered() {
         deliveries.cancel().await;
         while let Some(delivery) = deliveries.next().await {
             seen.push(number_of(&delivery));
-            delivery.ack().await;
+            delivery.settlement.ack().await;
         }
         assert!(deliveries.next().await.is_none());
         drop(deliveries);
@@ -186,7 +190,7 @@ async fn after_a_clean_stop_no_settled_command_is_redelivered() {
             let n = number_of(&delivery);
             assert_eq!(delivery.attempts > 0, n == first, "message {n}");
             seen.push(n);
-            delivery.ack().await;
+            delivery.settlement.ack().await;
         }
         seen.sort_unstable();
         assert_eq!(seen, (1..=300).collect::<Vec<_>>());
@@ -207,7 +211,7 @@ async fn a_worker_may_exit_as_soon_as_its_deliveries_have_ended() {
             deliveries.cancel().await;
             // Workers collect a batch before they process it.
             assert!(deliveries.next().now_or_never().flatten().is_none());
-            delivery.ack().await;
+            delivery.settlement.ack().await;
             assert!(deliveries.next().await.is_none());
         };
         // With its runtime, everything that the worker has not sent yet is lost.
@@ -220,7 +224,7 @@ async fn a_worker_may_exit_as_soon_as_its_deliveries_have_ended() {
         let mut others = consume(&queue, Queue::Messages).await;
         let delivery = next_delivery(&mut *others).await;
         assert_eq!(number_of(&delivery), 2, "the first one is settled");
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     })
     .await;
 }
@@ -235,6 +239,7 @@ async fn dead_letters_can_be_listed_redriven_and_deleted() {
             let delivery = next_delivery(&mut *deliveries).await;
             let detail = format!("content: too long in {n}");
             delivery
+                .settlement
                 .dead_letter(DeadLetterReason::Refused, detail)
                 .await
                 .unwrap();
@@ -266,7 +271,7 @@ async fn dead_letters_can_be_listed_redriven_and_deleted() {
         );
         let redriven = next_delivery(&mut *deliveries).await;
         assert_eq!((number_of(&redriven), redriven.attempts), (2, 0));
-        redriven.ack().await;
+        redriven.settlement.ack().await;
 
         let filter = DeadLetterFilter::Id(first.id.clone());
         assert_eq!(queue.drop_dead_letters(&filter).await.unwrap(), 1);
@@ -291,6 +296,7 @@ async fn a_dead_letter_is_not_lost_while_its_queue_is_missing() {
         let deadline = Instant::now() + TIMEOUT;
         let mut refused = 0;
         while let Err(error) = delivery
+            .settlement
             .dead_letter(DeadLetterReason::Refused, "too long".to_owned())
             .await
         {

@@ -153,7 +153,7 @@ async fn an_unrouted_index_command_is_delivered_to_its_own_queue() {
         let mut indexing = consume(&worker, Queue::Indexing).await;
         let delivery = next_delivery(&mut *indexing).await;
         assert_eq!(delivery.envelope, Ok(index_rows(7)));
-        delivery.ack().await;
+        delivery.settlement.ack().await;
     })
     .await;
 }

@@ -219,11 +219,11 @@ mod tests {
         let given_back = deliveries.next().await.unwrap();
         dirty.add(row(2));
         assert_eq!(oldest(), changed);
-        given_back.nack(Error::Busy(String::new())).await;
+        given_back.settlement.nack(Error::Busy(String::new())).await;
         assert_eq!(oldest(), changed);
         drop(deliveries.next().await);
         assert_eq!(oldest(), changed);
-        deliveries.next().await.unwrap().ack().await;
+        deliveries.next().await.unwrap().settlement.ack().await;
         assert_eq!(oldest(), None);
     }
 }
