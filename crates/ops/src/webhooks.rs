@@ -5,6 +5,7 @@
 
 mod schedule;
 mod send;
+mod signature;
 
 pub use send::{Sent, WebhookSender};
 

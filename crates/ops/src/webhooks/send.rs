@@ -1,15 +1,12 @@
-//! Sends the next changes to a webhook, signed as in <https://www.standardwebhooks.com>.
+//! Sends the next changes to a webhook, and stores the result.
 
 use super::schedule::{after_failure, after_success};
+use super::signature::signatures;
 use crate::live::{self, EventPage};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, KeyInit, Mac};
 use model::error::Result;
-use model::{Millis, WebhookSecret, WebhookState, clock};
+use model::{Millis, WebhookState, clock};
 use ports::retry::retry;
 use ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
-use sha2::Sha256;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
@@ -170,32 +167,4 @@ impl WebhookSender {
 async fn stop_timeout(stop: &CancellationToken) {
     stop.cancelled().await;
     sleep(STOP_TIMEOUT).await;
-}
-
-/// One signature for each secret, separated by spaces.
-fn signatures(secrets: &[WebhookSecret], id: &str, timestamp_s: i64, body: &str) -> String {
-    let sign = |secret: &WebhookSecret| {
-        let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes())
-            .expect("HMAC takes keys of any length");
-        mac.update(format!("{id}.{timestamp_s}.").as_bytes());
-        mac.update(body.as_bytes());
-        format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()))
-    };
-    secrets.iter().map(sign).collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Calculated with Python's `hmac`.
-    #[test]
-    fn a_request_has_a_signature_for_each_secret() {
-        let secrets = [[1; 32], [2; 32]].map(WebhookSecret::from_bytes);
-        let signed = signatures(&secrets, "msg_1", 1_700_000_000, r#"{"type":"test"}"#);
-        assert_eq!(
-            signed,
-            "v1,loSHt5PT3NebIlL3amewTbSN3chR7ORpR+mc1xB1Lj8= v1,NRmbY2sxFc/FnQem+8omNB+2JvLA26pTkMkknNXd1Dg="
-        );
-    }
 }
