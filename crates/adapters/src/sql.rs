@@ -47,6 +47,7 @@ pub use restore::RaisedSequences;
 pub use sqlite::{backup, open_sqlite};
 
 use crate::batcher::Batcher;
+use bind::Bind;
 use dialect::Dialect;
 use model::error::{Error, Result};
 use model::{AppId, Uid};
@@ -125,14 +126,11 @@ impl SqlStore {
         Tx::begin(session, self.backend.dialect.begin_read).await
     }
 
-    async fn begin_write(&self) -> Result<Tx> {
+    /// Runs `work` in a transaction that may write. Commits if it succeeds, otherwise rolls back.
+    async fn write<T>(&self, work: impl AsyncFnOnce(&mut Tx) -> Result<T>) -> Result<T> {
         let session = self.backend.session(&self.writes).await?;
-        Tx::begin(session, self.backend.dialect.begin_write).await
-    }
-
-    /// Commits if `outcome` is `Ok`, otherwise rolls back.
-    async fn end_write<T>(&self, mut tx: Tx, outcome: Result<T>) -> Result<T> {
-        match outcome {
+        let mut tx = Tx::begin(session, self.backend.dialect.begin_write).await?;
+        match work(&mut tx).await {
             Ok(value) => tx.commit().await.map(|()| value),
             Err(error) => {
                 tx.rollback().await;
@@ -142,31 +140,22 @@ impl SqlStore {
     }
 
     /// Executes one UPDATE or DELETE in its own transaction; returns whether it found a row.
-    async fn update_one(
-        &self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query + Send,
-    ) -> Result<bool> {
-        let mut tx = self.begin_write().await?;
-        let outcome = tx.run(sql, bind).await.map(|found| found > 0);
-        self.end_write(tx, outcome).await
+    async fn update_one(&self, sql: impl Into<String>, values: impl Bind) -> Result<bool> {
+        self.write(async |tx| tx.run(sql, values).await.map(|found| found > 0))
+            .await
     }
 
-    async fn fetch_all(
-        &self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
-    ) -> Result<Vec<AnyRow>> {
+    async fn fetch_all(&self, sql: impl Into<String>, values: impl Bind) -> Result<Vec<AnyRow>> {
         let mut session = self.backend.session(&self.reads).await?;
-        session.fetch_all(sql, bind).await
+        session.fetch_all(sql, values).await
     }
 
     async fn fetch_optional(
         &self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
+        sql: impl Into<String>,
+        values: impl Bind,
     ) -> Result<Option<AnyRow>> {
         let mut session = self.backend.session(&self.reads).await?;
-        session.fetch_optional(sql, bind).await
+        session.fetch_optional(sql, values).await
     }
 }

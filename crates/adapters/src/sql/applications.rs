@@ -1,13 +1,14 @@
 //! `Applications` and `ApplicationRecords`: applications and their keys.
 
 use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged};
-use super::keys::signed;
 use super::list::{ListQuery, page};
 use super::statement::insert;
-use super::{Query, SqlStore, Tx};
+use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
-use model::{Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage};
+use model::{
+    AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage,
+};
 use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     NewApplication,
@@ -39,9 +40,7 @@ fn quota_columns() -> String {
 #[async_trait]
 impl Applications for SqlStore {
     async fn create_application(&self, new: NewApplication) -> Result<Creation> {
-        let mut tx = self.begin_write().await?;
-        let outcome = create(&mut tx, &new).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| create(tx, &new).await).await
     }
 
     async fn application(&self, tenant: TenantId) -> Result<Option<Application>> {
@@ -49,9 +48,7 @@ impl Applications for SqlStore {
             "SELECT {} FROM applications a WHERE a.app_id = ? AND a.state = {LIVE}",
             application_columns()
         );
-        let row = self
-            .fetch_optional(sql, |query| query.bind(tenant.app().get()))
-            .await?;
+        let row = self.fetch_optional(sql, tenant).await?;
         row.map(|row| application(&mut ColumnReader::over(&row)))
             .transpose()
     }
@@ -62,7 +59,7 @@ impl Applications for SqlStore {
         limit: u32,
     ) -> Result<(Page<Application, Token>, u64)> {
         let sql = format!("SELECT COUNT(*) FROM applications WHERE state = {LIVE}");
-        let total = self.fetch_optional(sql, |query| query).await?;
+        let total = self.fetch_optional(sql, ()).await?;
         let total = total.ok_or_else(|| damaged("a COUNT without a row"))?;
         let total = ColumnReader::over(&total).count()?;
         let position = match start {
@@ -81,17 +78,17 @@ impl Applications for SqlStore {
         };
         let from = format!("FROM applications a WHERE a.state = {LIVE}");
         let order = ["a.created_at", "a.app_id"];
-        let rows = self.rows_after(&list, &from, order, position, i64::from(limit) + 1);
-        Ok((page(rows.await?, limit), total))
+        let rows = self
+            .rows_after(&list, &from, order, position, i64::from(limit) + 1)
+            .await?;
+        Ok((page(rows, limit), total))
     }
 
     async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool> {
-        let name = name.as_str().to_owned();
-        self.update_one(
-            format!("UPDATE applications SET name = ?, updated_at = ? WHERE app_id = ? AND state = {LIVE}"),
-            |query| query.bind(name).bind(now.get()).bind(tenant.app().get()),
-        )
-        .await
+        let sql = format!(
+            "UPDATE applications SET name = ?, updated_at = ? WHERE app_id = ? AND state = {LIVE}"
+        );
+        self.update_one(sql, (name, now, tenant)).await
     }
 
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool> {
@@ -100,33 +97,24 @@ impl Applications for SqlStore {
             "UPDATE applications SET quota_messages = ?, quota_bytes = ?, updated_at = ? \
              WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_one(sql, |query| {
-            let query = query.bind(messages.map(signed)).bind(bytes.map(signed));
-            query.bind(now.get()).bind(tenant.app().get())
-        })
-        .await
+        self.update_one(sql, (messages, bytes, now, tenant)).await
     }
 
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
-        self.update_one(
-            format!("UPDATE applications SET state = {DELETED}, updated_at = ? WHERE app_id = ? AND state = {LIVE}"),
-            |query| query.bind(now.get()).bind(tenant.app().get()),
-        )
-        .await
+        let sql = format!(
+            "UPDATE applications SET state = {DELETED}, updated_at = ? WHERE app_id = ? AND state = {LIVE}"
+        );
+        self.update_one(sql, (now, tenant)).await
     }
 
     async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool> {
-        let mut tx = self.begin_write().await?;
-        let outcome = add_key(&mut tx, tenant, &key, limit).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| add_key(tx, tenant, &key, limit).await)
+            .await
     }
 
     async fn revoke_key(&self, tenant: TenantId, id: KeyId, now: Millis) -> Result<bool> {
-        self.update_one(
-            "UPDATE api_keys SET revoked_at = ? WHERE key_id = ? AND app_id = ? AND revoked_at IS NULL".to_owned(),
-            |query| query.bind(now.get()).bind(id.to_string()).bind(tenant.app().get()),
-        )
-        .await
+        let sql = "UPDATE api_keys SET revoked_at = ? WHERE key_id = ? AND app_id = ? AND revoked_at IS NULL";
+        self.update_one(sql, (now, id, tenant)).await
     }
 }
 
@@ -137,10 +125,7 @@ impl ApplicationRecords for SqlStore {
             "SELECT a.app_id, a.idem_salt, {} FROM applications a WHERE a.token = ? AND a.state = {LIVE}",
             quota_columns()
         );
-        let Some(row) = self
-            .fetch_optional(sql, |query| query.bind(token.as_str().to_owned()))
-            .await?
-        else {
+        let Some(row) = self.fetch_optional(sql, token).await? else {
             return Ok(None);
         };
         let mut row = ColumnReader::over(&row);
@@ -149,9 +134,7 @@ impl ApplicationRecords for SqlStore {
         let (quota, used) = quota_and_usage(&mut row)?;
         let sql = "SELECT key_id, hash, access, created_at, expires_at, revoked_at FROM api_keys \
                    WHERE app_id = ? ORDER BY created_at, key_id";
-        let rows = self
-            .fetch_all(sql.to_owned(), |query| query.bind(app.get()))
-            .await?;
+        let rows = self.fetch_all(sql, app).await?;
         let keys = rows.iter().map(key_record).collect::<Result<_>>()?;
         let idem_salt = salt
             .try_into()
@@ -174,8 +157,8 @@ impl SqlStore {
         let select = "SELECT created_at, app_id FROM applications";
         let row = match start {
             ApplicationsStart::After(token) => {
-                let bind = |query: Query| query.bind(token.as_str().to_owned());
-                self.fetch_optional(format!("{select} WHERE token = ?"), bind)
+                let values = token;
+                self.fetch_optional(format!("{select} WHERE token = ?"), values)
                     .await?
             }
             ApplicationsStart::Offset(offset) => {
@@ -183,7 +166,7 @@ impl SqlStore {
                     "{select} WHERE state = {LIVE} ORDER BY created_at, app_id LIMIT 1 OFFSET ?"
                 );
                 let before = i64::try_from(offset).unwrap_or(i64::MAX) - 1;
-                self.fetch_optional(sql, |query| query.bind(before)).await?
+                self.fetch_optional(sql, before).await?
             }
         };
         let position = |row: &AnyRow| {
@@ -200,10 +183,7 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
             "SELECT token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
             tx.dialect().lock
         );
-        if let Some(row) = tx
-            .fetch_optional(sql, |query| query.bind(idem_key.clone()))
-            .await?
-        {
+        if let Some(row) = tx.fetch_optional(sql, &idem_key).await? {
             let mut row = ColumnReader::over(&row);
             let token = row.token()?;
             let fingerprint = row
@@ -212,7 +192,6 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
             return Ok(Creation::Existing { token, fingerprint });
         }
     }
-    let (idem_key, fingerprint) = new.idem_key.clone().unzip();
     let columns = [
         "app_id",
         "token",
@@ -224,20 +203,19 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
         "created_at",
         "updated_at",
     ];
-    tx.run(insert("applications", &columns, 1), |query| {
-        query
-            .bind(new.app.get())
-            .bind(new.token.as_str().to_owned())
-            .bind(new.name.as_str().to_owned())
-            .bind(new.idem_salt.to_vec())
-            .bind(idem_key)
-            .bind(fingerprint.map(|fingerprint| fingerprint.as_bytes().to_vec()))
-            .bind(LIVE)
-            .bind(new.now.get())
-            .bind(new.now.get())
-    })
-    .await?;
-    insert_key(tx, new.app.get(), &new.key).await?;
+    let (idem_key, fingerprint) = new.idem_key.clone().unzip();
+    let idempotency = (new.idem_salt, idem_key, fingerprint);
+    let values = (
+        new.app,
+        new.token,
+        &new.name,
+        idempotency,
+        LIVE,
+        new.now,
+        new.now,
+    );
+    tx.run(insert("applications", &columns, 1), values).await?;
+    insert_key(tx, new.app, &new.key).await?;
     Ok(Creation::Created)
 }
 
@@ -248,8 +226,7 @@ pub(super) async fn lock_application(
     lock: &'static str,
 ) -> Result<bool> {
     let sql = format!("SELECT app_id FROM applications WHERE app_id = ? AND state = {LIVE}{lock}");
-    let row = tx.fetch_optional(sql, |query| query.bind(tenant.app().get()));
-    Ok(row.await?.is_some())
+    Ok(tx.fetch_optional(sql, tenant).await?.is_some())
 }
 
 async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> Result<bool> {
@@ -260,16 +237,16 @@ async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> 
     }
     let sql = "SELECT key_id FROM api_keys WHERE app_id = ? AND revoked_at IS NULL \
                AND (expires_at IS NULL OR expires_at > ?)";
-    let bind = |query: Query| query.bind(tenant.app().get()).bind(key.created_at.get());
-    let live = tx.fetch_all(sql.to_owned(), bind).await?;
+    let values = (tenant, key.created_at);
+    let live = tx.fetch_all(sql, values).await?;
     if live.len() >= limit as usize {
         return Ok(false);
     }
-    insert_key(tx, tenant.app().get(), key).await?;
+    insert_key(tx, tenant.app(), key).await?;
     Ok(true)
 }
 
-async fn insert_key(tx: &mut Tx, app: i64, key: &KeyRecord) -> Result<()> {
+async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
     let KeyRecord {
         id,
         hash,
@@ -287,17 +264,16 @@ async fn insert_key(tx: &mut Tx, app: i64, key: &KeyRecord) -> Result<()> {
         "expires_at",
         "revoked_at",
     ];
-    tx.run(insert("api_keys", &columns, 1), |query| {
-        query
-            .bind(id.to_string())
-            .bind(app)
-            .bind(hash.to_vec())
-            .bind(access.as_str().to_owned())
-            .bind(created_at.get())
-            .bind(expires_at.map(Millis::get))
-            .bind(revoked_at.map(Millis::get))
-    })
-    .await?;
+    let values = (
+        id,
+        app,
+        hash,
+        access.as_str(),
+        created_at,
+        expires_at,
+        revoked_at,
+    );
+    tx.run(insert("api_keys", &columns, 1), values).await?;
     Ok(())
 }
 

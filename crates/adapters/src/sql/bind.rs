@@ -4,8 +4,12 @@
 //! which only `model` could implement for these types, and `model` knows no driver.
 
 use super::Query;
-use super::decode::state_code;
-use model::{AppId, Author, Content, Fingerprint, Metadata, Millis, Name, Number, Rev, State, Uid};
+use super::decode::{counted_columns, state_code};
+use model::rows::{Count, CountKey};
+use model::{
+    AppId, Author, ChatKey, Content, Fingerprint, KeyId, MessageKey, Metadata, Millis, Name,
+    Number, Rev, Scope, State, TenantId, Token, Uid, User,
+};
 
 pub(super) trait Bind {
     fn bind_to(&self, query: Query) -> Query;
@@ -30,17 +34,59 @@ macro_rules! stored_as {
 }
 
 stored_as! {
+    i64: |value| *value;
+    u32: |value| i64::from(*value);
+    // SQL integers are signed. Clamping is safe, because all numbers are below `i64::MAX`.
+    u64: |value| i64::try_from(*value).unwrap_or(i64::MAX);
+    bool: |flag| i64::from(*flag);
+    String: |text| text.clone();
+    [u8; 32]: |bytes| bytes.to_vec();
     AppId: |app| app.get();
+    TenantId: |tenant| tenant.app().get();
+    Token: |token| token.as_str().to_owned();
+    KeyId: |id| id.to_string();
     Number: |number| number.as_i64();
     Rev: |rev| rev.as_i64();
+    Scope: |scope| scope.key();
     Millis: |moment| moment.get();
     State: |state| state_code(*state);
     Uid: |uid| uid.as_bytes().to_vec();
     Fingerprint: |fingerprint| fingerprint.as_bytes().to_vec();
     Name: |name| name.as_str().to_owned();
     Author: |author| author.as_str().to_owned();
+    User: |user| user.as_str().to_owned();
     Content: |content| content.as_str().to_owned();
     Metadata: |metadata| metadata.as_str().to_owned();
+}
+
+impl Bind for str {
+    fn bind_to(&self, query: Query) -> Query {
+        query.bind(self.to_owned())
+    }
+}
+
+impl Bind for ChatKey {
+    fn bind_to(&self, query: Query) -> Query {
+        (self.app, self.number).bind_to(query)
+    }
+}
+
+impl Bind for MessageKey {
+    fn bind_to(&self, query: Query) -> Query {
+        (self.chat, self.number).bind_to(query)
+    }
+}
+
+impl Bind for CountKey {
+    fn bind_to(&self, query: Query) -> Query {
+        counted_columns(*self).bind_to(query)
+    }
+}
+
+impl Bind for Count {
+    fn bind_to(&self, query: Query) -> Query {
+        (self.n, self.bytes).bind_to(query)
+    }
 }
 
 impl<T: Bind + ?Sized> Bind for &T {
@@ -54,3 +100,32 @@ impl<T: Bind> Bind for [T] {
         self.iter().fold(query, |query, item| item.bind_to(query))
     }
 }
+
+impl<T: Bind> Bind for Vec<T> {
+    fn bind_to(&self, query: Query) -> Query {
+        self[..].bind_to(query)
+    }
+}
+
+impl Bind for () {
+    fn bind_to(&self, query: Query) -> Query {
+        query
+    }
+}
+
+/// Implements `Bind` for the tuple of these types, and for all shorter ones.
+macro_rules! tuples {
+    () => {};
+    ($first:ident $($rest:ident)*) => {
+        impl<$first: Bind, $($rest: Bind),*> Bind for ($first, $($rest),*) {
+            fn bind_to(&self, query: Query) -> Query {
+                #[expect(non_snake_case, reason = "the values are named after their types")]
+                let ($first, $($rest),*) = self;
+                ($($rest,)*).bind_to($first.bind_to(query))
+            }
+        }
+        tuples!($($rest)*);
+    };
+}
+
+tuples!(A B C D E F G);

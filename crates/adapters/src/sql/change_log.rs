@@ -3,7 +3,6 @@
 use super::SqlStore;
 use super::changes::decode_items;
 use super::decode::{ColumnReader, LIVE, damaged, prefixed};
-use super::keys::{bind_chat_key, signed};
 use super::list::{ListQuery, skip_damaged};
 use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
@@ -76,9 +75,7 @@ fn begins_with(entries: &[Entry], id: EventId) -> bool {
 impl ChangeLog for SqlStore {
     async fn last_change(&self, app: AppId) -> Result<EventId> {
         let sql = "SELECT last, mark FROM changes WHERE app_id = ? ORDER BY last DESC LIMIT 1";
-        let row = self
-            .fetch_optional(sql.to_owned(), |query| query.bind(app.get()))
-            .await?;
+        let row = self.fetch_optional(sql, app).await?;
         row.map_or(Ok(EventId::START), |row| {
             ColumnReader::over(&row).event_id()
         })
@@ -94,11 +91,7 @@ impl ChangeLog for SqlStore {
                  WHERE a.state = {LIVE} AND a.app_id IN ({})",
                 placeholders(apps.len())
             );
-            let rows = self
-                .fetch_all(sql, |query| {
-                    apps.iter().fold(query, |query, app| query.bind(app.get()))
-                })
-                .await?;
+            let rows = self.fetch_all(sql, &apps).await?;
             for row in &rows {
                 let mut row = ColumnReader::over(row);
                 last_changes.insert(row.app()?, row.event_id()?);
@@ -119,15 +112,10 @@ impl ChangeLog for SqlStore {
                    ORDER BY last LIMIT ?";
         let end = id.position.saturating_add(limit as u64);
         let rows = self
-            .fetch_all(sql.to_owned(), |query| {
-                query
-                    .bind(app.get())
-                    .bind(signed(id.position))
-                    .bind(app.get())
-                    .bind(signed(end))
-                    .bind(i64::MAX)
-                    .bind(signed(limit as u64 + 1))
-            })
+            .fetch_all(
+                sql,
+                (app, id.position, app, end, i64::MAX, limit as u64 + 1),
+            )
             .await?;
         // Readers of a log with a damaged entry start again after it.
         let entries: Option<Vec<Entry>> = rows
@@ -213,8 +201,7 @@ impl SqlStore {
                 any_of("c.app_id = ? AND c.number = ?", chunk.len()),
                 chunk.len()
             );
-            let bind = |query| chunk.iter().fold(query, bind_chat_key);
-            let rows = self.list(&list, &from, bind).await?;
+            let rows = self.list(&list, &from, &chunk).await?;
             objects.extend(rows.into_iter().filter_map(|(_, object)| object));
         }
         Ok(objects)

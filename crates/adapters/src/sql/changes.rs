@@ -19,37 +19,25 @@ pub(super) async fn log_changes(tx: &mut Tx, changes: &BTreeMap<AppId, Vec<Chang
         return Ok(());
     }
     // In the order of the ids, so that concurrent writers do not deadlock.
-    for apps in select_chunks(changes.keys().copied()) {
+    for mut apps in select_chunks(changes.iter().map(|(app, changes)| (*app, length(changes)))) {
+        let mut previous = None;
+        for (app, added) in &mut apps {
+            let is_padding = previous.replace(*app) == Some(*app);
+            if is_padding {
+                *added = 0;
+            }
+        }
         let sql = insert("feeds", &["app_id", "last"], apps.len()) + tx.dialect().or_add_to_last;
-        tx.run(sql, |query| {
-            let mut previous = None;
-            apps.iter().fold(query, |query, app| {
-                let is_padding = previous.replace(*app) == Some(*app);
-                let added = if is_padding { 0 } else { length(&changes[app]) };
-                query.bind(app.get()).bind(added)
-            })
-        })
-        .await?;
+        tx.run(sql, &apps).await?;
     }
     let (mark, now) = (u32::from_be_bytes(clock::random_bytes()), clock::now());
-    let rows: Vec<(AppId, i64, String)> = changes
-        .iter()
-        .map(|(app, changes)| (*app, length(changes), encode_items(changes)))
-        .collect();
+    let mut rows = Vec::with_capacity(changes.len());
+    for (app, changes) in changes {
+        let items = encode_items(changes);
+        rows.push((app, app, app, length(changes) - 1, mark, now, items));
+    }
     for chunk in insert_chunks(&rows, |(.., items)| 56 + items.len()) {
-        tx.run(insert_changes(chunk.len()), |query| {
-            chunk.iter().fold(query, |query, (app, length, items)| {
-                query
-                    .bind(app.get())
-                    .bind(app.get())
-                    .bind(app.get())
-                    .bind(*length - 1)
-                    .bind(i64::from(mark))
-                    .bind(now.get())
-                    .bind(items.clone())
-            })
-        })
-        .await?;
+        tx.run(insert_changes(chunk.len()), chunk).await?;
     }
     Ok(())
 }
@@ -128,10 +116,8 @@ fn code(kind: ChangeKind) -> char {
 pub(super) async fn remove_changes(tx: &mut Tx, old: &BTreeMap<AppId, i64>) -> Result<u32> {
     let mut removed = 0;
     for (app, last) in old {
-        let sql = "DELETE FROM changes WHERE app_id = ? AND last <= ?".to_owned();
-        removed += tx
-            .run(sql, |query| query.bind(app.get()).bind(*last))
-            .await?;
+        let sql = "DELETE FROM changes WHERE app_id = ? AND last <= ?";
+        removed += tx.run(sql, (app, *last)).await?;
     }
     Ok(u32::try_from(removed).unwrap_or(u32::MAX))
 }
@@ -149,9 +135,7 @@ impl SqlStore {
             "SELECT c.app_id, c.last FROM changes n {join} changes c ON c.app_id = n.app_id AND c.last = n.first - 1 \
              WHERE n.noted_at < ? LIMIT ?"
         );
-        let rows = self
-            .fetch_all(sql, |query| query.bind(before.get()).bind(i64::from(limit)))
-            .await?;
+        let rows = self.fetch_all(sql, (before, limit)).await?;
         let mut old: BTreeMap<AppId, i64> = BTreeMap::new();
         for row in &rows {
             let mut row = ColumnReader::over(row);

@@ -1,8 +1,8 @@
 //! Folds ledger rows into `counts`, with few statements however many counts change.
 
-use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES, counted_columns};
+use super::Tx;
+use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES};
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
-use super::{Query, Tx};
 use model::AppId;
 use model::error::Result;
 use model::rows::{Count, CountKey};
@@ -23,9 +23,7 @@ pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
         "SELECT id, n, bytes, kind, app_id, chat_number FROM count_ledger ORDER BY id LIMIT ?{}",
         tx.dialect().skip_locked
     );
-    let rows = tx
-        .fetch_all(sql, |query| query.bind(i64::from(limit)))
-        .await?;
+    let rows = tx.fetch_all(sql, limit).await?;
     let mut ids: Vec<i64> = Vec::with_capacity(rows.len());
     let mut sums: BTreeMap<CountKey, Count> = BTreeMap::new();
     for row in &rows {
@@ -50,14 +48,7 @@ pub(super) async fn add_to_counts(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Re
     for chunk in insert_chunks(&sums, |_| COUNT_BYTES) {
         let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
         let sql = insert("counts", &columns, chunk.len()) + tx.dialect().or_add_to_count;
-        tx.run(sql, |query| {
-            chunk
-                .iter()
-                .fold(query, |query, (key, Count { n, bytes })| {
-                    bind_count_key(query, *key).bind(*n).bind(*bytes)
-                })
-        })
-        .await?;
+        tx.run(sql, chunk).await?;
     }
     Ok(())
 }
@@ -85,16 +76,11 @@ pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Res
             tx.dialect().by_key,
             any_of(COUNT_KEY, keys.len()),
         );
-        let zeros = tx
-            .fetch_all(sql, |query| {
-                keys.iter()
-                    .fold(query, |query, key| bind_count_key(query, *key))
-            })
-            .await?;
+        let zeros = tx.fetch_all(sql, &keys).await?;
         for row in &zeros {
             let key = counted(&mut ColumnReader::over(row))?;
             let sql = format!("DELETE FROM counts WHERE {COUNT_KEY}");
-            tx.run(sql, |query| bind_count_key(query, key)).await?;
+            tx.run(sql, key).await?;
         }
     }
     Ok(())
@@ -115,18 +101,10 @@ async fn delete_entries(tx: &mut Tx, ids: &[i64]) -> Result<()> {
                 "DELETE FROM count_ledger WHERE id IN ({})",
                 placeholders(ids.len())
             );
-            tx.run(sql, |query| {
-                ids.iter().fold(query, |query, id| query.bind(*id))
-            })
-            .await?;
+            tx.run(sql, &ids).await?;
         }
     }
     Ok(())
-}
-
-fn bind_count_key(query: Query, counted: CountKey) -> Query {
-    let (kind, app, chat) = counted_columns(counted);
-    query.bind(kind).bind(app).bind(chat)
 }
 
 fn counted(row: &mut ColumnReader<'_>) -> Result<CountKey> {

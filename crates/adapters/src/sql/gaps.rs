@@ -1,7 +1,7 @@
 //! The ledger of gaps: numbers that were assigned but never stored.
 
+use super::bind::Bind;
 use super::decode::ColumnReader;
-use super::keys::signed;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
 use model::error::Result;
@@ -24,12 +24,10 @@ impl SqlStore {
     /// The next gaps after `lo` in `scope`; if there are none, those of the following scopes.
     pub(super) async fn gaps_after(&self, scope: &str, lo: i64) -> Result<Vec<(Scope, Gap)>> {
         let same = format!("{SELECT_GAPS} WHERE scope = ? AND lo > ? ORDER BY lo LIMIT ?");
-        let bind = |query: Query| query.bind(scope.to_owned()).bind(lo).bind(TRIM_GAPS);
-        let mut rows = self.fetch_all(same, bind).await?;
+        let mut rows = self.fetch_all(same, (scope, lo, TRIM_GAPS)).await?;
         if rows.is_empty() {
             let next = format!("{SELECT_GAPS} WHERE scope > ? ORDER BY scope, lo LIMIT ?");
-            let bind = |query: Query| query.bind(scope.to_owned()).bind(TRIM_GAPS);
-            rows = self.fetch_all(next, bind).await?;
+            rows = self.fetch_all(next, (scope, TRIM_GAPS)).await?;
         }
         rows.iter().map(gap).collect()
     }
@@ -51,23 +49,25 @@ pub(super) fn present_sql(scope: Scope) -> Option<&'static str> {
     }
 }
 
-pub(super) fn bind_range(query: Query, scope: Scope, lo: u64, hi: u64) -> Query {
-    let query = match scope {
-        Scope::Chats(app) => query.bind(app.get()),
-        Scope::Messages(chat) | Scope::Revs(chat) => {
-            query.bind(chat.app.get()).bind(chat.number.as_i64())
+/// The numbers of a scope above the first value and up to the second, as `present_sql` binds them.
+pub(super) struct NumberRange(pub(super) Scope, pub(super) u64, pub(super) u64);
+
+impl Bind for NumberRange {
+    fn bind_to(&self, query: Query) -> Query {
+        match *self {
+            Self(Scope::Chats(app), lo, hi) => (app, lo, hi).bind_to(query),
+            Self(Scope::Messages(chat) | Scope::Revs(chat), lo, hi) => {
+                (chat, lo, hi).bind_to(query)
+            }
         }
-    };
-    query.bind(signed(lo)).bind(signed(hi))
+    }
 }
 
 async fn present_in(tx: &mut Tx, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u64>> {
     let Some(sql) = present_sql(scope) else {
         return Ok(Vec::new());
     };
-    let rows = tx
-        .fetch_all(sql.to_owned(), |query| bind_range(query, scope, lo, hi))
-        .await?;
+    let rows = tx.fetch_all(sql, NumberRange(scope, lo, hi)).await?;
     rows.iter()
         .map(|row| ColumnReader::over(row).count())
         .collect()
@@ -81,39 +81,24 @@ pub(super) async fn mark_all_seen(tx: &mut Tx, seen: &[(Scope, u64)], now: Milli
 }
 
 async fn set_marks(tx: &mut Tx, scope: Scope, seen: u64, now: Millis) -> Result<()> {
-    let scope = scope.key();
     let sql = format!(
         "SELECT seen FROM gap_watermarks WHERE scope = ?{}",
         tx.dialect().lock
     );
-    match tx
-        .fetch_optional(sql, |query| query.bind(scope.clone()))
-        .await?
-    {
+    match tx.fetch_optional(sql, scope).await? {
         None => {
             let sql = insert(
                 "gap_watermarks",
                 &["scope", "explained", "seen", "seen_at"],
                 1,
             );
-            tx.run(sql, |query| {
-                query
-                    .bind(scope)
-                    .bind(0_i64)
-                    .bind(signed(seen))
-                    .bind(now.get())
-            })
-            .await?;
+            tx.run(sql, (scope, 0_i64, seen, now)).await?;
         }
         Some(row) => {
             let pending: Option<i64> = ColumnReader::over(&row).get()?;
             if pending.is_none() {
-                let sql =
-                    "UPDATE gap_watermarks SET seen = ?, seen_at = ? WHERE scope = ?".to_owned();
-                tx.run(sql, |query| {
-                    query.bind(signed(seen)).bind(now.get()).bind(scope)
-                })
-                .await?;
+                let sql = "UPDATE gap_watermarks SET seen = ?, seen_at = ? WHERE scope = ?";
+                tx.run(sql, (seen, now, scope)).await?;
             }
         }
     }
@@ -127,8 +112,7 @@ pub(super) async fn explained(tx: &mut Tx, scope: Scope) -> Result<Option<u64>> 
         "SELECT explained FROM gap_watermarks WHERE scope = ?{}",
         tx.dialect().lock
     );
-    let row = tx.fetch_optional(sql, |query| query.bind(scope.key()));
-    let row = row.await?;
+    let row = tx.fetch_optional(sql, scope).await?;
     row.map(|row| ColumnReader::over(&row).count()).transpose()
 }
 
@@ -149,16 +133,14 @@ async fn explain(tx: &mut Tx, explanation: &Explanation) -> Result<()> {
     for gap in gaps {
         let stored = present_in(tx, scope, gap.from.get() - 1, gap.to.get()).await?;
         for gap in remaining_parts(gap, &stored) {
-            insert_gap(tx, &scope.key(), &gap).await?;
+            insert_gap(tx, scope, &gap).await?;
             remove_stubs(tx, scope, &gap).await?;
         }
     }
-    let key = scope.key();
     match explained(tx, scope).await? {
         None => {
             let sql = insert("gap_watermarks", &["scope", "explained"], 1);
-            tx.run(sql, |query| query.bind(key).bind(signed(through)))
-                .await?;
+            tx.run(sql, (scope, through)).await?;
         }
         Some(explained) => {
             let explained = explained.max(through);
@@ -167,21 +149,14 @@ async fn explain(tx: &mut Tx, explanation: &Explanation) -> Result<()> {
             let sql = "UPDATE gap_watermarks SET explained = ?, \
                        seen_at = CASE WHEN seen > ? THEN seen_at END, \
                        seen = CASE WHEN seen > ? THEN seen END WHERE scope = ?";
-            let explained = signed(explained);
-            tx.run(sql.to_owned(), |query| {
-                query
-                    .bind(explained)
-                    .bind(explained)
-                    .bind(explained)
-                    .bind(key)
-            })
-            .await?;
+            tx.run(sql, (explained, explained, explained, scope))
+                .await?;
         }
     }
     Ok(())
 }
 
-async fn insert_gap(tx: &mut Tx, scope: &str, gap: &Gap) -> Result<()> {
+async fn insert_gap(tx: &mut Tx, scope: Scope, gap: &Gap) -> Result<()> {
     let Gap {
         from,
         to,
@@ -192,31 +167,12 @@ async fn insert_gap(tx: &mut Tx, scope: &str, gap: &Gap) -> Result<()> {
         "SELECT lo FROM number_gaps WHERE scope = ? AND lo = ?{}",
         tx.dialect().lock
     );
-    if tx
-        .fetch_optional(sql, |query| {
-            query.bind(scope.to_owned()).bind(from.as_i64())
-        })
-        .await?
-        .is_some()
-    {
+    if tx.fetch_optional(sql, (scope, from)).await?.is_some() {
         return Ok(());
     }
-    tx.run(
-        insert(
-            "number_gaps",
-            &["scope", "lo", "hi", "cause", "noted_at"],
-            1,
-        ),
-        |query| {
-            query
-                .bind(scope.to_owned())
-                .bind(from.as_i64())
-                .bind(to.as_i64())
-                .bind(cause.as_str())
-                .bind(noted_at.get())
-        },
-    )
-    .await?;
+    let columns = ["scope", "lo", "hi", "cause", "noted_at"];
+    let values = (scope, from, to, cause.as_str(), noted_at);
+    tx.run(insert("number_gaps", &columns, 1), values).await?;
     Ok(())
 }
 
@@ -229,30 +185,26 @@ async fn remove_stubs(tx: &mut Tx, scope: Scope, gap: &Gap) -> Result<()> {
         // A stub of a chat may contain stored messages, so it is kept.
         Scope::Chats(_) | Scope::Revs(_) => return Ok(()),
     };
-    tx.run(sql.to_owned(), |query| {
-        bind_range(query, scope, gap.from.get() - 1, gap.to.get())
-    })
-    .await?;
+    tx.run(sql, NumberRange(scope, gap.from.get() - 1, gap.to.get()))
+        .await?;
     Ok(())
 }
 
 /// Removes the numbers that have been stored in the meantime from one gap; returns how many.
 pub(super) async fn trim_one(tx: &mut Tx, scope: Scope, from: Number) -> Result<u64> {
-    let key = scope.key();
     let sql = format!(
         "{SELECT_GAPS} WHERE scope = ? AND lo = ?{}",
         tx.dialect().lock
     );
-    let bind = |query: Query| query.bind(key.clone()).bind(from.as_i64());
-    let Some(row) = tx.fetch_optional(sql, bind).await? else {
+    let Some(row) = tx.fetch_optional(sql, (scope, from)).await? else {
         return Ok(0);
     };
     let (_, gap) = gap(&row)?;
     let stored = present_in(tx, scope, gap.from.get() - 1, gap.to.get()).await?;
-    let sql = "DELETE FROM number_gaps WHERE scope = ? AND lo = ?".to_owned();
-    tx.run(sql, bind).await?;
+    let sql = "DELETE FROM number_gaps WHERE scope = ? AND lo = ?";
+    tx.run(sql, (scope, from)).await?;
     for rest in remaining_parts(&gap, &stored) {
-        insert_gap(tx, &key, &rest).await?;
+        insert_gap(tx, scope, &rest).await?;
     }
     Ok(stored.len() as u64)
 }

@@ -1,12 +1,11 @@
 //! `GlobalReader`: reads for administrators and for the indexer.
 
+use super::SqlStore;
 use super::decode::{ColumnReader, LIVE, damaged, prefixed};
-use super::keys::signed;
 use super::list::{KeyedRow, ListQuery, keys_only, page};
 use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
 use super::window::count_fitting;
-use super::{Query, SqlStore};
 use async_trait::async_trait;
 use model::error::Result;
 use model::search::{fold, words};
@@ -131,17 +130,8 @@ impl GlobalReader for SqlStore {
 
     async fn message_keys(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<MessageKey>> {
         let sql = "SELECT app_id, chat_number, number FROM messages \
-                   WHERE app_id = ? AND chat_number = ? AND number > ? ORDER BY number LIMIT ?"
-            .to_owned();
-        let rows = self
-            .fetch_all(sql, |query| {
-                query
-                    .bind(chat.app.get())
-                    .bind(chat.number.as_i64())
-                    .bind(signed(after))
-                    .bind(i64::from(limit))
-            })
-            .await?;
+                   WHERE app_id = ? AND chat_number = ? AND number > ? ORDER BY number LIMIT ?";
+        let rows = self.fetch_all(sql, (chat, after, limit)).await?;
         rows.iter()
             .map(|row| ColumnReader::over(row).message_key())
             .collect()
@@ -164,7 +154,7 @@ impl SqlStore {
         let order = columns.join(", ");
         let Some(position) = position else {
             let from = format!("{from} ORDER BY {order} LIMIT ?");
-            return self.list(list, &from, |query| query.bind(limit)).await;
+            return self.list(list, &from, limit).await;
         };
         let mut rows = Vec::new();
         for shared in (0..N).rev() {
@@ -180,13 +170,8 @@ impl SqlStore {
                 "{from}{same} AND {} > ? ORDER BY {order} LIMIT ?",
                 columns[shared]
             );
-            let bind = |query| {
-                position[..=shared]
-                    .iter()
-                    .fold(query, |query: Query, value| query.bind(*value))
-                    .bind(missing)
-            };
-            rows.extend(self.list(list, &from, bind).await?);
+            let values = (&position[..=shared], missing);
+            rows.extend(self.list(list, &from, values).await?);
         }
         Ok(rows)
     }
@@ -197,17 +182,9 @@ impl SqlStore {
              AND state = {LIVE} AND uid IS NOT NULL ORDER BY number LIMIT ?"
         );
         let mut digest = Digest::default();
-        let mut last = 0;
+        let mut last: i64 = 0;
         loop {
-            let rows = self
-                .fetch_all(sql.clone(), |query| {
-                    query
-                        .bind(chat.app.get())
-                        .bind(chat.number.as_i64())
-                        .bind(last)
-                        .bind(DIGEST_ROWS)
-                })
-                .await?;
+            let rows = self.fetch_all(&sql, (chat, last, DIGEST_ROWS)).await?;
             for row in &rows {
                 let mut row = ColumnReader::over(row);
                 last = row.get()?;

@@ -1,8 +1,9 @@
 //! Reads lists. A damaged row is logged, counted and left out; the rest of the list is returned.
 
+use super::SqlStore;
+use super::bind::Bind;
 use super::decode::ColumnReader;
 use super::tx::{Session, Tx};
-use super::{Query, SqlStore};
 use model::Page;
 use model::error::{Error, Result};
 use std::fmt::Debug;
@@ -39,15 +40,15 @@ impl SqlStore {
         &self,
         list: &ListQuery<'_, K, T>,
         from: &str,
-        bind: impl Fn(Query) -> Query,
+        values: impl Bind,
     ) -> Result<Vec<KeyedRow<K, T>>> {
         let read = self.backend.session(&self.reads).await?;
-        match read_together(&mut { read }, list, from, &bind).await {
+        match read_together(&mut { read }, list, from, &values).await {
             Err(Error::Internal(_)) => {}
             listed => return listed,
         }
         let mut tx = self.begin_read().await?;
-        let listed = read_one_by_one(tx.session(), list, from, &bind).await;
+        let listed = read_one_by_one(tx.session(), list, from, &values).await;
         tx.rollback().await;
         listed
     }
@@ -59,10 +60,10 @@ impl Tx {
         &mut self,
         list: &ListQuery<'_, K, T>,
         from: &str,
-        bind: impl Fn(Query) -> Query,
+        values: impl Bind,
     ) -> Result<Vec<KeyedRow<K, T>>> {
-        match read_together(self.session(), list, from, &bind).await {
-            Err(Error::Internal(_)) => read_one_by_one(self.session(), list, from, &bind).await,
+        match read_together(self.session(), list, from, &values).await {
+            Err(Error::Internal(_)) => read_one_by_one(self.session(), list, from, &values).await,
             listed => listed,
         }
     }
@@ -72,10 +73,11 @@ async fn read_together<K: Debug, T>(
     session: &mut Session,
     list: &ListQuery<'_, K, T>,
     from: &str,
-    bind: impl Fn(Query) -> Query,
+    values: impl Bind,
 ) -> Result<Vec<KeyedRow<K, T>>> {
-    let rows = session.fetch_all(format!("SELECT {} {from}", list.columns), bind);
-    let rows = rows.await?;
+    let rows = session
+        .fetch_all(format!("SELECT {} {from}", list.columns), values)
+        .await?;
     let listed = rows.iter().map(|row| {
         let key = (list.key)(&mut ColumnReader::over(row))?;
         let row = skip_damaged(&key, (list.row)(&mut ColumnReader::over(row)))?;
@@ -89,15 +91,16 @@ async fn read_one_by_one<K: Debug, T>(
     session: &mut Session,
     list: &ListQuery<'_, K, T>,
     from: &str,
-    bind: impl Fn(Query) -> Query,
+    values: impl Bind,
 ) -> Result<Vec<KeyedRow<K, T>>> {
-    let keys = session.fetch_all(format!("SELECT {} {from}", list.keys), &bind);
-    let keys = keys.await?;
+    let keys = session
+        .fetch_all(format!("SELECT {} {from}", list.keys), &values)
+        .await?;
     let mut listed = Vec::with_capacity(keys.len());
     for (offset, key) in keys.iter().enumerate() {
         let key = (list.key)(&mut ColumnReader::over(key))?;
         let sql = format!("SELECT {} {from} OFFSET {offset}", list.columns);
-        let row = match session.fetch_optional(sql, &bind).await {
+        let row = match session.fetch_optional(sql, &values).await {
             Ok(Some(row)) => (list.row)(&mut ColumnReader::over(&row)),
             Ok(None) => break,
             Err(error) => Err(error),

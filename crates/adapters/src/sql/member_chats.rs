@@ -3,13 +3,13 @@
 //! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of deleted messages, or of
 //! messages by the user alone, would make each list slow.
 
+use super::Tx;
 use super::decode::{ColumnReader, LIVE};
-use super::keys::{MESSAGE_KEY, bind_chat_key, bind_message_key, signed};
+use super::keys::MESSAGE_KEY;
 use super::list::{ListQuery, page, skip_damaged};
 use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
 use super::statement::{any_of, select_chunks};
-use super::{Query, Tx};
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{Chat, ChatKey, MemberChat, Message, MessageKey, Number, Page, TenantId, User};
@@ -104,14 +104,8 @@ async fn rows(
          WHERE m.app_id = ? AND m.user = ? AND m.chat_number > ? AND c.state = {LIVE} AND c.uid IS NOT NULL \
          ORDER BY m.chat_number LIMIT ?"
     );
-    let bind = |query: Query| {
-        query
-            .bind(tenant.app().get())
-            .bind(user.as_str().to_owned())
-            .bind(signed(after))
-            .bind(i64::from(limit) + 1)
-    };
-    let rows = tx.list(&list, &from, bind).await?.into_iter();
+    let values = (tenant, user, after, i64::from(limit) + 1);
+    let rows = tx.list(&list, &from, values).await?.into_iter();
     Ok(rows.map(|(key, row)| (key.number, row.flatten())).collect())
 }
 
@@ -125,8 +119,7 @@ async fn messages(tx: &mut Tx, keys: Vec<MessageKey>) -> Result<HashMap<Number, 
             tx.dialect().by_key,
             any_of(MESSAGE_KEY, chunk.len())
         );
-        let bind = |query| chunk.iter().fold(query, bind_message_key);
-        for row in &tx.fetch_all(sql, bind).await? {
+        for row in &tx.fetch_all(sql, &chunk).await? {
             let key = ColumnReader::over(row).message_key()?;
             let row = skip_damaged(&key, ColumnReader::over(row).message_row())?;
             let message = row.and_then(MessageRow::into_live);
@@ -143,8 +136,7 @@ async fn last_live(tx: &mut Tx, chat: ChatKey) -> Result<Option<MessageKey>> {
          ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest \
          WHERE state = {LIVE} AND uid IS NOT NULL ORDER BY number DESC LIMIT 1"
     );
-    let row = tx.fetch_optional(sql, |query| bind_chat_key(query, &chat));
-    let row = row.await?;
+    let row = tx.fetch_optional(sql, chat).await?;
     let number = match &row {
         Some(row) => ColumnReader::over(row).optional_number()?,
         None => None,
@@ -159,12 +151,7 @@ async fn unread(tx: &mut Tx, chat: ChatKey, user: &User, read_through: u64) -> R
          AND number > ? ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest \
          WHERE state = {LIVE} AND uid IS NOT NULL AND (author IS NULL OR author <> ?)"
     );
-    let row = tx.fetch_optional(sql, |query| {
-        bind_chat_key(query, &chat)
-            .bind(signed(read_through))
-            .bind(user.as_str().to_owned())
-    });
-    let row = row.await?;
+    let row = tx.fetch_optional(sql, (chat, read_through, user)).await?;
     let count = row
         .as_ref()
         .map_or(Ok(0), |row| ColumnReader::over(row).count())?;

@@ -5,7 +5,7 @@ use super::changes::log_changes;
 use super::decode::{ColumnReader, damaged};
 use super::member_chats::chats_of_member;
 use super::statement::insert;
-use super::{Query, SqlStore, Tx};
+use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{Change, ChangeKind, Member, MemberChat, Number, Page, TenantId, User};
@@ -15,32 +15,21 @@ use std::collections::HashMap;
 
 const MEMBER_KEY: &str = "app_id = ? AND user = ? AND chat_number = ?";
 
-fn bind_member(query: Query, tenant: TenantId, chat: Number, user: &User) -> Query {
-    query
-        .bind(tenant.app().get())
-        .bind(user.as_str().to_owned())
-        .bind(chat.as_i64())
-}
-
 #[async_trait]
 impl Members for SqlStore {
     async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-        let mut tx = self.begin_write().await?;
-        let outcome = add(&mut tx, tenant, chat, user).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| add(tx, tenant, chat, user).await)
+            .await
     }
 
     async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-        let mut tx = self.begin_write().await?;
-        let outcome = remove(&mut tx, tenant, chat, user).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| remove(tx, tenant, chat, user).await)
+            .await
     }
 
     async fn is_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
         let sql = format!("SELECT chat_number FROM members WHERE {MEMBER_KEY}");
-        let row = self
-            .fetch_optional(sql, |query| bind_member(query, tenant, chat, user))
-            .await?;
+        let row = self.fetch_optional(sql, (tenant, user, chat)).await?;
         Ok(row.is_some())
     }
 
@@ -53,15 +42,9 @@ impl Members for SqlStore {
     ) -> Result<Page<Member, User>> {
         let sql = "SELECT user, read_through FROM members WHERE app_id = ? AND chat_number = ? AND user > ? \
                    ORDER BY user LIMIT ?";
-        let after = after.map_or("", User::as_str).to_owned();
+        let after = after.map_or("", User::as_str);
         let rows = self
-            .fetch_all(sql.to_owned(), |query| {
-                query
-                    .bind(tenant.app().get())
-                    .bind(chat.as_i64())
-                    .bind(after)
-                    .bind(i64::from(limit) + 1)
-            })
+            .fetch_all(sql, (tenant, chat, after, i64::from(limit) + 1))
             .await?;
         let members = rows.iter().map(|row: &AnyRow| {
             let mut row = ColumnReader::over(row);
@@ -81,13 +64,7 @@ impl Members for SqlStore {
 
     async fn memberships(&self, tenant: TenantId, user: &User) -> Result<HashMap<Number, u64>> {
         let sql = "SELECT chat_number, since FROM members WHERE app_id = ? AND user = ?";
-        let rows = self
-            .fetch_all(sql.to_owned(), |query| {
-                query
-                    .bind(tenant.app().get())
-                    .bind(user.as_str().to_owned())
-            })
-            .await?;
+        let rows = self.fetch_all(sql, (tenant, user)).await?;
         let membership = |row: &AnyRow| {
             let mut row = ColumnReader::over(row);
             Ok((row.number()?, row.count()?))
@@ -104,23 +81,17 @@ impl Members for SqlStore {
     ) -> Result<Option<Number>> {
         let sql = "SELECT number FROM messages WHERE app_id = ? AND chat_number = ? AND number <= ? \
                    AND uid IS NOT NULL ORDER BY number DESC LIMIT 1";
-        let row = self.fetch_optional(sql.to_owned(), |query| {
-            query
-                .bind(tenant.app().get())
-                .bind(chat.as_i64())
-                .bind(through.as_i64())
-        });
-        let Some(row) = row.await? else {
+        let Some(row) = self.fetch_optional(sql, (tenant, chat, through)).await? else {
             return Ok(None);
         };
         let through = ColumnReader::over(&row).number()?;
         // A maximum: it does not matter in which order concurrent requests arrive.
         let sql =
             format!("UPDATE members SET read_through = ? WHERE {MEMBER_KEY} AND read_through < ?");
-        let has_risen = self.update_one(sql, |query| {
-            bind_member(query.bind(through.as_i64()), tenant, chat, user).bind(through.as_i64())
-        });
-        Ok(has_risen.await?.then_some(through))
+        let has_risen = self
+            .update_one(sql, (through, tenant, user, chat, through))
+            .await?;
+        Ok(has_risen.then_some(through))
     }
 
     async fn chats_of_member(
@@ -147,29 +118,25 @@ async fn add(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Result
         "SELECT chat_number FROM members WHERE {MEMBER_KEY}{}",
         tx.dialect().lock
     );
-    let bind = |query| bind_member(query, tenant, chat, user);
-    if tx.fetch_optional(sql, bind).await?.is_some() {
+    let member = (tenant, user, chat);
+    if tx.fetch_optional(sql, member).await?.is_some() {
         return Ok(false);
     }
     let columns = ["app_id", "user", "chat_number", "since", "read_through"];
-    tx.run(insert("members", &columns, 1), |query| {
-        bind(query).bind(0_i64).bind(0_i64)
-    })
-    .await?;
+    tx.run(insert("members", &columns, 1), (member, 0_i64, 0_i64))
+        .await?;
     log_change(tx, ChangeKind::Created, tenant, chat, user).await?;
     // The position is known only now, so this one row is written after the log.
     let sql = format!(
         "UPDATE members SET since = (SELECT last FROM feeds WHERE app_id = ?) WHERE {MEMBER_KEY}"
     );
-    tx.run(sql, |query| bind(query.bind(tenant.app().get())))
-        .await?;
+    tx.run(sql, (tenant, member)).await?;
     Ok(true)
 }
 
 async fn remove(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
     let sql = format!("DELETE FROM members WHERE {MEMBER_KEY}");
-    let removed = tx.run(sql, |query| bind_member(query, tenant, chat, user));
-    if removed.await? == 0 {
+    if tx.run(sql, (tenant, user, chat)).await? == 0 {
         return Ok(false);
     }
     log_change(tx, ChangeKind::Deleted, tenant, chat, user).await?;

@@ -56,9 +56,11 @@ impl SqlNumbers {
     }
 
     async fn next(&self, scope: Scope) -> Result<Number> {
-        let mut tx = self.store.begin_write().await?;
-        let outcome = next_number(&mut tx, scope).await;
-        match self.store.end_write(tx, outcome).await {
+        let taken = self
+            .store
+            .write(async |tx| next_number(tx, scope).await)
+            .await;
+        match taken {
             // If the number was taken, it becomes a gap. Taking another one is correct in any case.
             Err(Error::OutcomeUnknown { .. }) => Err(Error::Busy(
                 "it is unknown whether a number was taken".into(),

@@ -3,11 +3,10 @@
 //! conditions that were checked long ago.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
-use super::keys::bind_chat_key;
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::writer::write_ledger;
-use super::{Query, SqlStore, Tx};
+use super::{SqlStore, Tx};
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry};
 use model::{AppId, ChatKey, MessageKey, Millis, Number};
@@ -74,10 +73,7 @@ impl SqlStore {
         ];
         let mut chats = BTreeSet::new();
         for sql in statements {
-            for row in &self
-                .fetch_all(sql, |query| query.bind(i64::from(limit)))
-                .await?
-            {
+            for row in &self.fetch_all(sql, limit).await? {
                 chats.insert(ColumnReader::over(row).chat_key()?);
             }
         }
@@ -89,8 +85,7 @@ impl SqlStore {
             "SELECT app_id, chat_number, number FROM messages \
              WHERE app_id = ? AND chat_number = ? AND state = {LIVE} AND uid IS NOT NULL ORDER BY number LIMIT ?"
         );
-        let bind = |query| bind_chat_key(query, &chat).bind(i64::from(limit));
-        let rows = self.fetch_all(sql, bind).await?;
+        let rows = self.fetch_all(sql, (chat, limit)).await?;
         rows.iter()
             .map(|row| ColumnReader::over(row).message_key())
             .collect()
@@ -133,9 +128,7 @@ pub(super) async fn purge(
 
 async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
     let found = tx
-        .fetch_all(orphans_sql(tx.dialect().join_in_order), |query| {
-            query.bind(i64::from(limit))
-        })
+        .fetch_all(orphans_sql(tx.dialect().join_in_order), limit)
         .await?;
     let orphans = found.iter().map(|row| ColumnReader::over(row).chat_key());
     let orphans: BTreeSet<ChatKey> = orphans.collect::<Result<_>>()?;
@@ -152,8 +145,7 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
             any_of("app_id = ? AND number = ?", chunk.len()),
             tx.dialect().lock
         );
-        let bind = |query| chunk.iter().fold(query, bind_chat_key);
-        rows.extend(tx.fetch_all(sql, bind).await?);
+        rows.extend(tx.fetch_all(sql, &chunk).await?);
     }
     let mut purged: BTreeMap<AppId, Count> = BTreeMap::new();
     for row in &rows {
@@ -165,10 +157,7 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
              WHERE app_id = ? AND number = ?",
             CHAT_TEXTS.cleared()
         );
-        tx.run(sql, |query| {
-            query.bind(now.get()).bind(app.get()).bind(number)
-        })
-        .await?;
+        tx.run(sql, (now, app, number)).await?;
         *purged.entry(app).or_default() += count;
     }
     let entry = |(app, purged): (AppId, Count)| LedgerEntry {
@@ -201,12 +190,7 @@ async fn purge_messages(
             placeholders(numbers.len()),
             tx.dialect().lock
         );
-        let rows = tx
-            .fetch_all(sql, |query| {
-                let bind = |query: Query, number: &Number| query.bind(number.as_i64());
-                numbers.iter().fold(bind_chat_key(query, &chat), bind)
-            })
-            .await?;
+        let rows = tx.fetch_all(sql, (chat, &numbers)).await?;
         for row in &rows {
             let mut row = ColumnReader::over(row);
             keys.push(row.message_key()?);
@@ -221,13 +205,7 @@ async fn purge_messages(
             MESSAGE_TEXTS.cleared(),
             placeholders(numbers.len())
         );
-        tx.run(sql, |query| {
-            let query = bind_chat_key(query.bind(now.get()), &chat);
-            numbers
-                .iter()
-                .fold(query, |query, number| query.bind(number.as_i64()))
-        })
-        .await?;
+        tx.run(sql, (now, chat, &numbers)).await?;
     }
     if !keys.is_empty() {
         let entry = LedgerEntry {
@@ -252,23 +230,19 @@ pub(super) async fn remove(tx: &mut Tx, limit: u32, before: Millis) -> Result<u3
          AND (EXISTS (SELECT 1 FROM api_keys k WHERE k.app_id = a.app_id) \
          OR EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id)) LIMIT 1"
     );
-    let Some(row) = tx
-        .fetch_optional(sql, |query| query.bind(before.get()))
-        .await?
-    else {
+    let Some(row) = tx.fetch_optional(sql, before).await? else {
         return Ok(0);
     };
     let app: i64 = ColumnReader::over(&row).get()?;
     let mut left = limit;
     for (table, primary_key, condition) in TABLES_OF_AN_APPLICATION {
-        let bind = |query: Query| match condition {
-            BY_SCOPE => query.bind(format!("{app}:")).bind(format!("{app};")),
-            _ => query.bind(app),
-        };
         let sql = (tx.dialect().delete_some)(table, primary_key, condition);
-        let deleted = tx
-            .run(sql, |query| bind(query).bind(i64::from(left)))
-            .await?;
+        let deleted = if condition == BY_SCOPE {
+            let (first, end) = (format!("{app}:"), format!("{app};"));
+            tx.run(sql, (first, end, left)).await?
+        } else {
+            tx.run(sql, (app, left)).await?
+        };
         left -= u32::try_from(deleted).expect("at most `left` rows were to be deleted");
         if left == 0 {
             break;
@@ -291,8 +265,7 @@ pub(super) async fn remove_old(tx: &mut Tx, limit: u32, before: Millis) -> Resul
         ),
     ] {
         let sql = (tx.dialect().delete_some)(table, primary_key, condition);
-        let bind = |query: Query| query.bind(before.get()).bind(i64::from(left));
-        let deleted = tx.run(sql, bind).await?;
+        let deleted = tx.run(sql, (before, left)).await?;
         left -= u32::try_from(deleted).expect("at most `left` rows were to be deleted");
     }
     Ok(limit - left)

@@ -1,14 +1,12 @@
 //! `Reader`: what one tenant can read. A row is visible only if its chat and application are live too.
 
 use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
-use super::keys::{
-    MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key, signed,
-};
+use super::keys::{MESSAGE_KEY, PRECONDITION_KEY};
 use super::list::{ListQuery, page, skip_damaged};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::window::page_of_messages;
-use super::{Backend, Query, SqlStore};
+use super::{Backend, SqlStore};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{
@@ -51,8 +49,7 @@ impl Reader for SqlStore {
              WHERE c.app_id = ? AND c.number = ?",
             chat_columns()
         );
-        let bind = |query: Query| query.bind(tenant.app().get()).bind(number.as_i64());
-        if let Some(row) = self.fetch_optional(sql, bind).await? {
+        if let Some(row) = self.fetch_optional(sql, (tenant, number)).await? {
             let mut row = ColumnReader::over(&row);
             let (chat, messages_count) = (row.chat_row()?, row.count()?);
             if chat.state == State::Deleted || row.state()? == State::Deleted {
@@ -77,13 +74,8 @@ impl Reader for SqlStore {
              WHERE c.app_id = ? AND c.number > ? AND c.state = {LIVE} AND c.uid IS NOT NULL \
              ORDER BY c.number LIMIT ?"
         );
-        let bind = |query: Query| {
-            query
-                .bind(tenant.app().get())
-                .bind(signed(after))
-                .bind(i64::from(limit) + 1)
-        };
-        let rows = self.list(&list, &from, bind).await?;
+        let values = (tenant, after, i64::from(limit) + 1);
+        let rows = self.list(&list, &from, values).await?;
         let rows = rows
             .into_iter()
             .map(|(key, chat)| (key.number, chat.flatten()));
@@ -102,10 +94,7 @@ impl Reader for SqlStore {
         }
         let sql =
             format!("SELECT alias_of FROM messages WHERE {MESSAGE_KEY} AND alias_of IS NOT NULL");
-        if let Some(row) = self
-            .fetch_optional(sql, |query| bind_message_key(query, &key))
-            .await?
-        {
+        if let Some(row) = self.fetch_optional(sql, key).await? {
             let target = ColumnReader::over(&row).number()?;
             let found = self.visible_message(key.chat.message(target)).await?;
             return found.ok_or_else(|| damaged("an alias whose target has no row"));
@@ -125,8 +114,7 @@ impl Reader for SqlStore {
     ) -> Result<Lookup<MessagePage>> {
         let chat = tenant.app().chat(chat);
         let mut tx = self.begin_read().await?;
-        let state = tx.fetch_optional(chat_state_sql(), |query| bind_chat_key(query, &chat));
-        let found = match state.await? {
+        let found = match tx.fetch_optional(chat_state_sql(), chat).await? {
             None => Lookup::Absent,
             Some(row) => match ColumnReader::over(&row).state_of_chat()? {
                 State::Deleted => Lookup::Deleted,
@@ -173,8 +161,7 @@ impl Reader for SqlStore {
             let sql = format!(
                 "SELECT number, number, fingerprint FROM {table} WHERE uid = ? AND app_id = ?"
             );
-            let bind = |query: Query| query.bind(uid.as_bytes().to_vec()).bind(tenant.app().get());
-            if let Some(row) = self.fetch_optional(sql, bind).await? {
+            if let Some(row) = self.fetch_optional(sql, (uid, tenant)).await? {
                 return stored_request(&mut ColumnReader::over(&row)).map(Some);
             }
         }
@@ -184,9 +171,7 @@ impl Reader for SqlStore {
     async fn precondition(&self, tenant: TenantId, chat: Number, rev: Rev) -> Result<Option<bool>> {
         let chat = tenant.app().chat(chat);
         let sql = format!("SELECT held FROM preconditions WHERE {PRECONDITION_KEY}");
-        let row = self
-            .fetch_optional(sql, |query| bind_precondition_key(query, chat, rev))
-            .await?;
+        let row = self.fetch_optional(sql, (chat, rev)).await?;
         row.as_ref()
             .map(|row| ColumnReader::over(row).flag())
             .transpose()
@@ -206,14 +191,9 @@ impl Reader for SqlStore {
             None => return self.chat_without_row(chat).await,
         }
         let sql = "SELECT lo, hi, cause, noted_at FROM number_gaps WHERE scope = ? AND hi > ? ORDER BY lo LIMIT ?";
-        let scope = Scope::Messages(chat).key();
+        let scope = Scope::Messages(chat);
         let rows = self
-            .fetch_all(sql.to_owned(), |query| {
-                query
-                    .bind(scope)
-                    .bind(signed(after))
-                    .bind(i64::from(limit) + 1)
-            })
+            .fetch_all(sql, (scope, after, i64::from(limit) + 1))
             .await?;
         let gaps = rows
             .iter()
@@ -244,9 +224,7 @@ pub(super) async fn stored_requests(
                 backend.dialect.by_uid,
                 placeholders(chunk.len())
             );
-            let bind_uid = |query: Query, uid: &Uid| query.bind(uid.as_bytes().to_vec());
-            let bind = |query| chunk.iter().fold(query, bind_uid);
-            rows.extend(session.fetch_all(sql, bind).await?);
+            rows.extend(session.fetch_all(sql, &chunk).await?);
         }
         Ok::<_, Error>(rows)
     };
@@ -294,8 +272,7 @@ impl SqlStore {
         let read = async |keys: &[MessageKey]| {
             let key = "m.app_id = ? AND m.chat_number = ? AND m.number = ?";
             let sql = format!("{sql} AND ({})", any_of(key, keys.len()));
-            let bind = |query| keys.iter().fold(query, bind_message_key);
-            let rows = self.fetch_all(sql, bind).await?;
+            let rows = self.fetch_all(sql, keys).await?;
             let decoded = rows.iter().map(|row| decode(&mut ColumnReader::over(row)));
             decoded.collect::<Result<Vec<T>>>()
         };
@@ -309,8 +286,7 @@ impl SqlStore {
                         if row.is_err() {
                             // Only a row whose key can be read is damaged. Otherwise the database does not work.
                             let sql = format!("SELECT number FROM messages WHERE {MESSAGE_KEY}");
-                            self.fetch_optional(sql, |query| bind_message_key(query, &key))
-                                .await?;
+                            self.fetch_optional(sql, key).await?;
                         }
                         let row = skip_damaged(&key, row)?;
                         found.extend(row.into_iter().flatten());
@@ -331,10 +307,7 @@ impl SqlStore {
              WHERE m.app_id = ? AND m.chat_number = ? AND m.number = ? AND m.uid IS NOT NULL",
             prefixed("m", &MESSAGE_COLUMNS)
         );
-        let Some(row) = self
-            .fetch_optional(sql, |query| bind_message_key(query, &key))
-            .await?
-        else {
+        let Some(row) = self.fetch_optional(sql, key).await? else {
             return Ok(None);
         };
         let mut row = ColumnReader::over(&row);
@@ -346,9 +319,7 @@ impl SqlStore {
 
     /// `None` if there is no row, not even a stub. A chat is also deleted if its application is.
     pub(super) async fn chat_state(&self, chat: ChatKey) -> Result<Option<State>> {
-        let row = self
-            .fetch_optional(chat_state_sql(), |query| bind_chat_key(query, &chat))
-            .await?;
+        let row = self.fetch_optional(chat_state_sql(), chat).await?;
         row.map(|row| ColumnReader::over(&row).state_of_chat())
             .transpose()
     }
@@ -359,10 +330,8 @@ impl SqlStore {
     }
 
     async fn gap_or_absent<T>(&self, scope: Scope, number: Number) -> Result<Lookup<T>> {
-        let sql = "SELECT hi, cause FROM number_gaps WHERE scope = ? AND lo <= ? ORDER BY lo DESC LIMIT 1".to_owned();
-        let row = self
-            .fetch_optional(sql, |query| query.bind(scope.key()).bind(number.as_i64()))
-            .await?;
+        let sql = "SELECT hi, cause FROM number_gaps WHERE scope = ? AND lo <= ? ORDER BY lo DESC LIMIT 1";
+        let row = self.fetch_optional(sql, (scope, number)).await?;
         if let Some(row) = row {
             let mut row = ColumnReader::over(&row);
             if row.number()? >= number {

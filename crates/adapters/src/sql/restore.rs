@@ -1,9 +1,9 @@
 //! Continues every sequence far higher after the database was restored from a backup, because the numbers
 //! that were taken since the backup are not known (I3). Webhooks start again.
 
+use super::Tx;
 use super::decode::ColumnReader;
 use super::statement::insert;
-use super::{Query, Tx};
 use model::error::Result;
 use model::{Millis, Scope};
 
@@ -17,27 +17,21 @@ const MIN_JUMP: i64 = 1_000_000;
 /// same backup are not given again.
 const JUMP_PER_SECOND: i64 = 1_000;
 
-/// Selects where a sequence without a row starts: 0 or NULL, unless it belongs to something older than a restore.
-pub(super) fn lost_numbers(scope: Scope) -> (String, impl FnOnce(Query) -> Query) {
-    let (parent, ids) = match scope {
-        Scope::Chats(app) => ("applications p", vec![("app_id", app.get())]),
+/// Selects where a sequence without a row starts: 0 or NULL, unless it belongs to something older
+/// than a restore. Returns the statement and its values.
+pub(super) fn lost_numbers(scope: Scope) -> (String, Vec<i64>) {
+    let (parent, condition, ids) = match scope {
+        Scope::Chats(app) => ("applications", "p.app_id = ?", vec![app.get()]),
         Scope::Messages(chat) | Scope::Revs(chat) => {
-            let ids = vec![("app_id", chat.app.get()), ("number", chat.number.as_i64())];
-            ("chats p", ids)
+            let ids = vec![chat.app.get(), chat.number.as_i64()];
+            ("chats", "p.app_id = ? AND p.number = ?", ids)
         }
     };
-    let condition: String = ids
-        .iter()
-        .map(|(column, _)| format!(" AND p.{column} = ?"))
-        .collect();
     let sql = format!(
-        "SELECT MAX(r.raised_by) FROM restores r, {parent} WHERE p.created_at <= r.restored_at{condition}"
+        "SELECT MAX(r.raised_by) FROM restores r, {parent} p \
+         WHERE p.created_at <= r.restored_at AND {condition}"
     );
-    let bind = |query| {
-        ids.into_iter()
-            .fold(query, |query: Query, (_, id)| query.bind(id))
-    };
-    (sql, bind)
+    (sql, ids)
 }
 
 /// How far the sequences were raised.
@@ -51,23 +45,21 @@ pub struct RaisedSequences {
 /// Raises every sequence and records the jumps. A scope whose first number was taken after the backup has no sequence in
 /// it, or is still in a queue: `lost_numbers` finds out where it continues.
 pub(super) async fn raise_every_sequence(tx: &mut Tx, now: Millis) -> Result<RaisedSequences> {
-    let last_change = tx.fetch_optional(LAST_CHANGE.to_owned(), |query| query);
-    let last_change = match last_change.await? {
+    let last_change = match tx.fetch_optional(LAST_CHANGE, ()).await? {
         Some(row) => ColumnReader::over(&row).get::<Option<i64>>()?,
         None => None,
     };
     let age_ms = last_change.map_or(0, |at| (now.get() - at).max(0));
     let by = MIN_JUMP + JUMP_PER_SECOND * (age_ms / 1_000 + 1);
-    let jump = |query: Query| query.bind(by);
     let sql = "INSERT INTO number_jumps (scope, at) SELECT scope, hi + ? FROM sequences";
-    tx.run(sql.to_owned(), jump).await?;
-    let raise = "UPDATE sequences SET hi = hi + ?".to_owned();
-    let scopes = tx.run(raise, jump).await?;
+    tx.run(sql, by).await?;
+    let raise = "UPDATE sequences SET hi = hi + ?";
+    let scopes = tx.run(raise, by).await?;
     // Receivers may know changes that are lost now, and would ignore new ones at the same positions. No log contains the
     // raised position, so each receiver gets a `reset`.
     let sql = "UPDATE webhooks SET last = last + ?, lease = lease + 1";
-    tx.run(sql.to_owned(), jump).await?;
+    tx.run(sql, by).await?;
     let sql = insert("restores", &["restored_at", "raised_by"], 1);
-    tx.run(sql, |query| query.bind(now.get()).bind(by)).await?;
+    tx.run(sql, (now, by)).await?;
     Ok(RaisedSequences { scopes, by })
 }

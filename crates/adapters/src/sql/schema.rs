@@ -17,8 +17,8 @@ impl SqlStore {
     /// Ok if this program can use the schema. `Unavailable`: the schema is missing or too old.
     /// `SchemaTooNew`: the schema no longer supports this program.
     pub async fn schema_ready(&self) -> Result<()> {
-        let sql = "SELECT version, readable_from FROM schema_info".to_owned();
-        let row = self.fetch_optional(sql, |query| query).await?;
+        let sql = "SELECT version, readable_from FROM schema_info";
+        let row = self.fetch_optional(sql, ()).await?;
         let (version, readable_from) = match &row {
             Some(row) => {
                 let mut row = ColumnReader::over(row);

@@ -13,27 +13,21 @@ use sqlx::any::AnyRow;
 #[async_trait]
 impl Sequences for SqlStore {
     async fn reserve(&self, requests: &[BlockRequest]) -> Result<Vec<Block>> {
-        let mut tx = self.begin_write().await?;
-        let outcome = reserve_all(&mut tx, requests).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| reserve_all(tx, requests).await).await
     }
 
     async fn high(&self, scope: Scope) -> Result<u64> {
-        let sql = "SELECT hi FROM sequences WHERE scope = ?".to_owned();
-        let row = self
-            .fetch_optional(sql, |query| query.bind(scope.key()))
-            .await?;
+        let sql = "SELECT hi FROM sequences WHERE scope = ?";
+        let row = self.fetch_optional(sql, scope).await?;
         if let Some(row) = row {
             return ColumnReader::over(&row).count();
         }
-        let (sql, bind) = lost_numbers(scope);
-        read_lost_numbers(self.fetch_optional(sql, bind).await?)
+        let (sql, values) = lost_numbers(scope);
+        read_lost_numbers(self.fetch_optional(sql, values).await?)
     }
 
     async fn give_back(&self, unused: &[UnusedNumbers]) -> Result<()> {
-        let mut tx = self.begin_write().await?;
-        let outcome = give_back_all(&mut tx, unused).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| give_back_all(tx, unused).await).await
     }
 
     async fn bind_chat(
@@ -43,9 +37,8 @@ impl Sequences for SqlStore {
         number: Number,
         fingerprint: Fingerprint,
     ) -> Result<StoredRequest> {
-        let mut tx = self.begin_write().await?;
-        let outcome = bind_chat(&mut tx, tenant, uid, number, fingerprint).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| bind_chat(tx, tenant, uid, number, fingerprint).await)
+            .await
     }
 }
 
@@ -64,8 +57,7 @@ async fn reserve_all(tx: &mut Tx, requests: &[BlockRequest]) -> Result<Vec<Block
 async fn reserve(tx: &mut Tx, request: &BlockRequest) -> Result<Block> {
     let (lo, hi) = raise_sequence(tx, request.scope, request.size).await?;
     if lo != 0 && request.expected_lo != Some(lo) {
-        let at = i64::try_from(lo).expect("lo is below hi");
-        mark_jump(tx, &request.scope.key(), at).await?;
+        mark_jump(tx, request.scope, lo).await?;
     }
     Ok(Block { lo, hi })
 }
@@ -78,20 +70,17 @@ pub(super) async fn next_number(tx: &mut Tx, scope: Scope) -> Result<Number> {
 
 /// Raises a sequence; returns its end before and after.
 async fn raise_sequence(tx: &mut Tx, scope: Scope, by: u32) -> Result<(u64, u64)> {
-    let key = scope.key();
     let sql = format!(
         "SELECT hi FROM sequences WHERE scope = ?{}",
         tx.dialect().lock
     );
-    let row = tx
-        .fetch_optional(sql, |query| query.bind(key.clone()))
-        .await?;
+    let row = tx.fetch_optional(sql, scope).await?;
     let is_new = row.is_none();
     let lo = match row {
         Some(row) => ColumnReader::over(&row).count()?,
         None => {
-            let (sql, bind) = lost_numbers(scope);
-            read_lost_numbers(tx.fetch_optional(sql, bind).await?)?
+            let (sql, values) = lost_numbers(scope);
+            read_lost_numbers(tx.fetch_optional(sql, values).await?)?
         }
     };
     let hi = lo + u64::from(by);
@@ -101,13 +90,12 @@ async fn raise_sequence(tx: &mut Tx, scope: Scope, by: u32) -> Result<(u64, u64)
             InvalidValue::new("all 2^53-1 numbers are used", "start another chat"),
         ));
     }
-    let stored = i64::try_from(hi).expect("2^53-1 fits into an i64");
     if is_new {
         let sql = insert("sequences", &["scope", "hi"], 1);
-        tx.run(sql, |query| query.bind(key).bind(stored)).await?;
+        tx.run(sql, (scope, hi)).await?;
     } else {
-        let sql = "UPDATE sequences SET hi = ? WHERE scope = ?".to_owned();
-        tx.run(sql, |query| query.bind(stored).bind(key)).await?;
+        let sql = "UPDATE sequences SET hi = ? WHERE scope = ?";
+        tx.run(sql, (hi, scope)).await?;
     }
     Ok((lo, hi))
 }
@@ -118,18 +106,12 @@ fn read_lost_numbers(row: Option<AnyRow>) -> Result<u64> {
     u64::try_from(numbers).map_err(Error::internal)
 }
 
-async fn mark_jump(tx: &mut Tx, scope: &str, at: i64) -> Result<()> {
+async fn mark_jump(tx: &mut Tx, scope: Scope, at: u64) -> Result<()> {
     // This transaction has locked the sequence of the scope, so no other one can mark the same jump.
-    let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at = ?".to_owned();
-    if tx
-        .fetch_optional(sql, |query| query.bind(scope.to_owned()).bind(at))
-        .await?
-        .is_none()
-    {
-        tx.run(insert("number_jumps", &["scope", "at"], 1), |query| {
-            query.bind(scope.to_owned()).bind(at)
-        })
-        .await?;
+    let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at = ?";
+    if tx.fetch_optional(sql, (scope, at)).await?.is_none() {
+        tx.run(insert("number_jumps", &["scope", "at"], 1), (scope, at))
+            .await?;
     }
     Ok(())
 }
@@ -141,13 +123,8 @@ async fn give_back_all(tx: &mut Tx, unused: &[UnusedNumbers]) -> Result<()> {
         block_end,
     } in unused
     {
-        let sql = "UPDATE sequences SET hi = ? WHERE scope = ? AND hi = ?".to_owned();
-        let last = i64::try_from(*last).map_err(Error::internal)?;
-        let block_end = i64::try_from(*block_end).map_err(Error::internal)?;
-        tx.run(sql, |query| {
-            query.bind(last).bind(scope.key()).bind(block_end)
-        })
-        .await?;
+        let sql = "UPDATE sequences SET hi = ? WHERE scope = ? AND hi = ?";
+        tx.run(sql, (last, scope, block_end)).await?;
     }
     Ok(())
 }
@@ -162,25 +139,12 @@ async fn bind_chat(
     // No lock is needed: a binding never changes, and if two transactions bind the same uid, one of them
     // fails with `Conflict`.
     let sql = "SELECT number, number, fingerprint FROM chat_keys WHERE uid = ? AND app_id = ?";
-    let bound = tx
-        .fetch_optional(sql.to_owned(), |query| {
-            query.bind(uid.as_bytes().to_vec()).bind(tenant.app().get())
-        })
-        .await?;
+    let bound = tx.fetch_optional(sql, (uid, tenant)).await?;
     if let Some(row) = bound {
         return stored_request(&mut ColumnReader::over(&row));
     }
-    tx.run(
-        insert("chat_keys", &["uid", "app_id", "number", "fingerprint"], 1),
-        |query| {
-            query
-                .bind(uid.as_bytes().to_vec())
-                .bind(tenant.app().get())
-                .bind(number.as_i64())
-                .bind(fingerprint.as_bytes().to_vec())
-        },
-    )
-    .await?;
+    let sql = insert("chat_keys", &["uid", "app_id", "number", "fingerprint"], 1);
+    tx.run(sql, (uid, tenant, number, fingerprint)).await?;
     Ok(StoredRequest {
         chat: number,
         number,

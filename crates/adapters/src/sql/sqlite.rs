@@ -112,9 +112,8 @@ impl SqlStore {
     /// A backup does not contain the numbers that were taken after it was made. The first start from a
     /// backup therefore continues all sequences far higher (I3).
     async fn raise_sequences_after_restore(&self) -> Result<()> {
-        let mut tx = self.begin_write().await?;
-        let outcome = raise_sequences_of_backup(&mut tx).await;
-        if let Some(RaisedSequences { scopes, by }) = self.end_write(tx, outcome).await? {
+        let raised = self.write(raise_sequences_of_backup).await?;
+        if let Some(RaisedSequences { scopes, by }) = raised {
             tracing::warn!(scopes, by, "started from a backup: numbers continue higher");
         }
         Ok(())
@@ -137,9 +136,7 @@ impl SqlStore {
 
 /// `None` if the database is not a backup.
 async fn raise_sequences_of_backup(tx: &mut super::Tx) -> Result<Option<RaisedSequences>> {
-    let row = tx
-        .fetch_optional("PRAGMA user_version".to_owned(), |query| query)
-        .await?;
+    let row = tx.fetch_optional("PRAGMA user_version", ()).await?;
     let version: i64 = row
         .as_ref()
         .map_or(Ok(0), |row| super::decode::ColumnReader::over(row).get())?;
@@ -147,8 +144,7 @@ async fn raise_sequences_of_backup(tx: &mut super::Tx) -> Result<Option<RaisedSe
         return Ok(None);
     }
     let raised = raise_every_sequence(tx, clock::now()).await?;
-    tx.run("PRAGMA user_version = 0".to_owned(), |query| query)
-        .await?;
+    tx.run("PRAGMA user_version = 0", ()).await?;
     Ok(Some(raised))
 }
 

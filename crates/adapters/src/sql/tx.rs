@@ -4,7 +4,8 @@
 //! failed rollback) is closed instead of being returned to the pool. Its next user would otherwise read the
 //! answer to another statement or an old snapshot, or write into a transaction that is not its own.
 
-use super::{Backend, Query};
+use super::Backend;
+use super::bind::Bind;
 use model::error::Result;
 use sqlx::any::AnyRow;
 use sqlx::pool::PoolConnection;
@@ -33,10 +34,10 @@ impl Session {
 
     pub(super) async fn fetch_all(
         &mut self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
+        sql: impl Into<String>,
+        values: impl Bind,
     ) -> Result<Vec<AnyRow>> {
-        let query = bind(sqlx::query(AssertSqlSafe(sql)));
+        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
         let fetched = with_timeout(self.timeout(), query.fetch_all(&mut *self.conn)).await;
         self.end(was_idle, fetched)
@@ -44,17 +45,17 @@ impl Session {
 
     pub(super) async fn fetch_optional(
         &mut self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
+        sql: impl Into<String>,
+        values: impl Bind,
     ) -> Result<Option<AnyRow>> {
-        let query = bind(sqlx::query(AssertSqlSafe(sql)));
+        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
         let fetched = with_timeout(self.timeout(), query.fetch_optional(&mut *self.conn)).await;
         self.end(was_idle, fetched)
     }
 
-    async fn run(&mut self, sql: String, bind: impl FnOnce(Query) -> Query) -> Result<u64> {
-        let query = bind(sqlx::query(AssertSqlSafe(sql)));
+    async fn run(&mut self, sql: impl Into<String>, values: impl Bind) -> Result<u64> {
+        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
         let done = with_timeout(self.timeout(), query.execute(&mut *self.conn)).await;
         self.end(was_idle, done).map(|done| done.rows_affected())
@@ -118,28 +119,24 @@ impl Tx {
         self.session.backend.dialect
     }
 
-    pub(super) async fn run(
-        &mut self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
-    ) -> Result<u64> {
-        self.session.run(sql, bind).await
+    pub(super) async fn run(&mut self, sql: impl Into<String>, values: impl Bind) -> Result<u64> {
+        self.session.run(sql, values).await
     }
 
     pub(super) async fn fetch_all(
         &mut self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
+        sql: impl Into<String>,
+        values: impl Bind,
     ) -> Result<Vec<AnyRow>> {
-        self.session.fetch_all(sql, bind).await
+        self.session.fetch_all(sql, values).await
     }
 
     pub(super) async fn fetch_optional(
         &mut self,
-        sql: String,
-        bind: impl FnOnce(Query) -> Query,
+        sql: impl Into<String>,
+        values: impl Bind,
     ) -> Result<Option<AnyRow>> {
-        self.session.fetch_optional(sql, bind).await
+        self.session.fetch_optional(sql, values).await
     }
 
     /// After an error the transaction must not be used any more.

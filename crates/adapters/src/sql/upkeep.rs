@@ -4,13 +4,12 @@
 use super::changes::remove_changes;
 use super::decode::{ColumnReader, LIVE, counted_columns, damaged};
 use super::fold::{add_to_counts, fold, remove_zeros};
-use super::gaps::{bind_range, explain_all, mark_all_seen, present_sql, trim_one};
-use super::keys::signed;
+use super::gaps::{NumberRange, explain_all, mark_all_seen, present_sql, trim_one};
 use super::list::keys_only;
 use super::purge::{orphans_sql, purge, remove, remove_old};
 use super::reader::exact_sum;
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
-use super::{Query, SqlStore, Tx};
+use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey};
@@ -21,9 +20,7 @@ use sqlx::any::AnyRow;
 #[async_trait]
 impl Upkeep for SqlStore {
     async fn fold(&self, limit: u32) -> Result<u32> {
-        let mut tx = self.begin_write().await?;
-        let outcome = fold(&mut tx, limit).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| fold(tx, limit).await).await
     }
 
     async fn to_purge(&self, limit: u32) -> Result<Vec<MessageKey>> {
@@ -42,27 +39,21 @@ impl Upkeep for SqlStore {
         // Usually there is nothing to purge. This is checked outside a write transaction, so that writers
         // are not blocked.
         let join = self.backend.dialect.join_in_order;
-        let orphans = self
-            .fetch_all(orphans_sql(join), |query| query.bind(1_i64))
-            .await?;
+        let orphans = self.fetch_all(orphans_sql(join), 1_i64).await?;
         if orphans.is_empty() && messages.is_empty() {
             return Ok(Purged::default());
         }
-        let mut tx = self.begin_write().await?;
-        let outcome = purge(&mut tx, messages, limit, now).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| purge(tx, messages, limit, now).await)
+            .await
     }
 
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32> {
-        let mut tx = self.begin_write().await?;
-        let outcome = remove(&mut tx, limit, before).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| remove(tx, limit, before).await).await
     }
 
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32> {
-        let mut tx = self.begin_write().await?;
-        let outcome = remove_old(&mut tx, limit, before).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| remove_old(tx, limit, before).await)
+            .await
     }
 
     async fn remove_changes(&self, limit: u32, before: Millis) -> Result<u32> {
@@ -71,18 +62,14 @@ impl Upkeep for SqlStore {
         if old.is_empty() {
             return Ok(0);
         }
-        let mut tx = self.begin_write().await?;
-        let outcome = remove_changes(&mut tx, &old).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| remove_changes(tx, &old).await).await
     }
 
     async fn audit(&self, after: Option<CountKey>, limit: u32) -> Result<Audit> {
         let mut audit = Audit::default();
         for counted in self.counted_after(after, limit).await? {
             let row = self
-                .fetch_optional(rows_and_count_sql(counted), |query| {
-                    bind_everywhere(query, counted)
-                })
+                .fetch_optional(rows_and_count_sql(counted), &everywhere(counted)[..])
                 .await?;
             audit.checked += 1;
             audit.next = Some(counted);
@@ -92,9 +79,7 @@ impl Upkeep for SqlStore {
     }
 
     async fn repair(&self, drift: &Drift) -> Result<()> {
-        let mut tx = self.begin_write().await?;
-        let outcome = repair(&mut tx, drift.counted).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| repair(tx, drift.counted).await).await
     }
 
     async fn unexplained(&self, after: Option<Scope>, limit: u32) -> Result<Vec<Watermark>> {
@@ -104,11 +89,7 @@ impl Upkeep for SqlStore {
                    WHERE s.scope > ? AND s.scope NOT LIKE '%:r:%' AND s.hi > COALESCE(w.explained, 0) \
                    ORDER BY s.scope LIMIT ?";
         let after = after.map(Scope::key).unwrap_or_default();
-        let rows = self
-            .fetch_all(sql.to_owned(), |query| {
-                query.bind(after).bind(i64::from(limit))
-            })
-            .await?;
+        let rows = self.fetch_all(sql, (after, limit)).await?;
         rows.iter()
             .map(|row| {
                 let mut row = ColumnReader::over(row);
@@ -127,9 +108,8 @@ impl Upkeep for SqlStore {
     }
 
     async fn set_marks(&self, seen: &[(Scope, u64)], now: Millis) -> Result<()> {
-        let mut tx = self.begin_write().await?;
-        let outcome = mark_all_seen(&mut tx, seen, now).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| mark_all_seen(tx, seen, now).await)
+            .await
     }
 
     async fn present(&self, scope: Scope, lo: u64, hi: u64, limit: u32) -> Result<Vec<u64>> {
@@ -137,9 +117,10 @@ impl Upkeep for SqlStore {
             return Ok(Vec::new());
         };
         let rows = self
-            .fetch_all(format!("{sql} LIMIT ?"), |query| {
-                bind_range(query, scope, lo, hi).bind(i64::from(limit))
-            })
+            .fetch_all(
+                format!("{sql} LIMIT ?"),
+                (NumberRange(scope, lo, hi), limit),
+            )
             .await?;
         rows.iter()
             .map(|row| ColumnReader::over(row).count())
@@ -147,22 +128,16 @@ impl Upkeep for SqlStore {
     }
 
     async fn jumps(&self, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u64>> {
-        let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at > ? AND at <= ? ORDER BY at"
-            .to_owned();
-        let rows = self
-            .fetch_all(sql, |query| {
-                query.bind(scope.key()).bind(signed(lo)).bind(signed(hi))
-            })
-            .await?;
+        let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at > ? AND at <= ? ORDER BY at";
+        let rows = self.fetch_all(sql, (scope, lo, hi)).await?;
         rows.iter()
             .map(|row| ColumnReader::over(row).count())
             .collect()
     }
 
     async fn explain(&self, explanations: &[Explanation]) -> Result<()> {
-        let mut tx = self.begin_write().await?;
-        let outcome = explain_all(&mut tx, explanations).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| explain_all(tx, explanations).await)
+            .await
     }
 
     async fn trim_gaps(&self) -> Result<u64> {
@@ -179,9 +154,9 @@ impl Upkeep for SqlStore {
             for (scope, gap) in gaps {
                 let (from, to) = (gap.from.get() - 1, gap.to.get());
                 if !self.present(scope, from, to, 1).await?.is_empty() {
-                    let mut tx = self.begin_write().await?;
-                    let outcome = trim_one(&mut tx, scope, gap.from).await;
-                    trimmed += self.end_write(tx, outcome).await?;
+                    trimmed += self
+                        .write(async |tx| trim_one(tx, scope, gap.from).await)
+                        .await?;
                 }
             }
         }
@@ -206,8 +181,10 @@ impl SqlStore {
             };
             let list = keys_only("app_id, number", |row| row.chat_key());
             let (from, order) = ("FROM chats WHERE 0 = 0", ["app_id", "number"]);
-            let chats = self.rows_after(&list, from, order, after, missing(found.len()));
-            let chats = chats.await?.into_iter();
+            let chats = self
+                .rows_after(&list, from, order, after, missing(found.len()))
+                .await?;
+            let chats = chats.into_iter();
             found.extend(chats.map(|(chat, _)| CountKey::MessagesOf(chat)));
         }
         if missing(found.len()) > 0 {
@@ -223,8 +200,10 @@ impl SqlStore {
         let after = after.map(|counted| [counted_columns(counted).1]);
         let list = keys_only("app_id", |row| row.app());
         let from = format!("FROM applications WHERE state = {LIVE}");
-        let apps = self.rows_after(&list, &from, ["app_id"], after, limit);
-        Ok(apps.await?.into_iter().map(|(app, _)| app).collect())
+        let apps = self
+            .rows_after(&list, &from, ["app_id"], after, limit)
+            .await?;
+        Ok(apps.into_iter().map(|(app, _)| app).collect())
     }
 }
 
@@ -257,10 +236,10 @@ fn rows_and_count_sql(counted: CountKey) -> String {
     format!("SELECT {rows}, {recorded} FROM {from}")
 }
 
-/// Binds the application and the chat for each of the five conditions in `rows_and_count_sql`.
-fn bind_everywhere(query: Query, counted: CountKey) -> Query {
+/// The application and the chat for each of the five conditions in `rows_and_count_sql`.
+fn everywhere(counted: CountKey) -> [(i64, i64); 5] {
     let (_, app, chat) = counted_columns(counted);
-    (0..5).fold(query, |query, _| query.bind(app).bind(chat))
+    [(app, chat); 5]
 }
 
 fn drift(counted: CountKey, row: Option<AnyRow>) -> Result<Option<Drift>> {
@@ -281,9 +260,7 @@ async fn repair(tx: &mut Tx, counted: CountKey) -> Result<()> {
     let unchanged = [(counted, Count::default())];
     add_to_counts(tx, &unchanged).await?;
     let row = tx
-        .fetch_optional(rows_and_count_sql(counted), |query| {
-            bind_everywhere(query, counted)
-        })
+        .fetch_optional(rows_and_count_sql(counted), &everywhere(counted)[..])
         .await?;
     if let Some(Drift { recorded, rows, .. }) = drift(counted, row)? {
         add_to_counts(tx, &[(counted, rows - recorded)]).await?;

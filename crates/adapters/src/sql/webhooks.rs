@@ -2,8 +2,8 @@
 //! belongs to an earlier one is recognized.
 
 use super::applications::lock_application;
+use super::bind::Bind;
 use super::decode::{ColumnReader, LIVE, damaged};
-use super::keys::signed;
 use super::list::skip_damaged;
 use super::statement::insert;
 use super::{Query, SqlStore, Tx};
@@ -26,9 +26,7 @@ impl Webhooks for SqlStore {
     async fn webhooks(&self, tenant: TenantId) -> Result<Vec<Webhook>> {
         // The ids begin with the time.
         let sql = format!("SELECT {WEBHOOK} FROM webhooks w WHERE w.app_id = ? ORDER BY w.uid");
-        let rows = self
-            .fetch_all(sql, |query| query.bind(tenant.app().get()))
-            .await?;
+        let rows = self.fetch_all(sql, tenant).await?;
         rows.iter()
             .map(|row| webhook(&mut ColumnReader::over(row)))
             .collect()
@@ -41,9 +39,8 @@ impl Webhooks for SqlStore {
         secret: &WebhookSecret,
         limit: u32,
     ) -> Result<bool> {
-        let mut tx = self.begin_write().await?;
-        let outcome = create(&mut tx, tenant, webhook, secret, limit).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| create(tx, tenant, webhook, secret, limit).await)
+            .await
     }
 
     async fn change_webhook(
@@ -59,26 +56,17 @@ impl Webhooks for SqlStore {
              lease = lease + 1, leased_until = CASE WHEN leased_until > ? THEN ? ELSE leased_until END, updated_at = ? \
              WHERE uid = ? AND app_id = ?"
         );
-        let request_ends = now.plus(REQUEST_MS).get();
-        self.update_one(sql, |query| {
-            let query = changes.iter().fold(query, bind_change);
-            query
-                .bind(now.get())
-                .bind(request_ends)
-                .bind(request_ends)
-                .bind(now.get())
-                .bind(id.as_bytes().to_vec())
-                .bind(tenant.app().get())
-        })
+        let request_ends = now.plus(REQUEST_MS);
+        self.update_one(
+            sql,
+            (changes, now, request_ends, request_ends, now, id, tenant),
+        )
         .await
     }
 
     async fn delete_webhook(&self, tenant: TenantId, id: Uid) -> Result<bool> {
         let sql = "DELETE FROM webhooks WHERE uid = ? AND app_id = ?";
-        self.update_one(sql.to_owned(), |query| {
-            query.bind(id.as_bytes().to_vec()).bind(tenant.app().get())
-        })
-        .await
+        self.update_one(sql, (id, tenant)).await
     }
 
     async fn lease_webhooks(
@@ -96,11 +84,7 @@ impl Webhooks for SqlStore {
              AND (w.test_requested = 1 OR COALESCE(c.last, 0) <> w.last OR COALESCE(c.mark, 0) <> w.mark) \
              ORDER BY w.next_attempt_at LIMIT ?"
         );
-        let rows = self
-            .fetch_all(sql, |query| {
-                query.bind(now.get()).bind(now.get()).bind(i64::from(limit))
-            })
-            .await?;
+        let rows = self.fetch_all(sql, (now, now, limit)).await?;
         let mut leased = Vec::with_capacity(rows.len());
         for row in &rows {
             let due = due_webhook(&mut ColumnReader::over(row), now);
@@ -109,13 +93,9 @@ impl Webhooks for SqlStore {
             };
             // Finds no row if another worker was faster.
             let sql = "UPDATE webhooks SET lease = lease + 1, leased_until = ? WHERE uid = ? AND lease = ?";
-            let is_leased = self.update_one(sql.to_owned(), |query| {
-                query
-                    .bind(until.get())
-                    .bind(due.webhook.id.as_bytes().to_vec())
-                    .bind(due.lease)
-            });
-            let is_leased = is_leased.await;
+            let is_leased = self
+                .update_one(sql, (until, due.webhook.id, due.lease))
+                .await;
             match is_leased {
                 Ok(true) => {
                     due.lease += 1;
@@ -134,12 +114,8 @@ impl Webhooks for SqlStore {
         let sql = "UPDATE webhooks SET last = ?, mark = ?, enabled = ?, test_requested = ?, failures = ?, \
                    failing_since = ?, next_attempt_at = ?, last_success_at = ?, last_error = ?, \
                    lease = lease + 1, leased_until = 0 WHERE uid = ? AND lease = ?";
-        self.update_one(sql.to_owned(), |query| {
-            bind_state(query, state)
-                .bind(leased.webhook.id.as_bytes().to_vec())
-                .bind(leased.lease)
-        })
-        .await
+        self.update_one(sql, (state, leased.webhook.id, leased.lease))
+            .await
     }
 }
 
@@ -155,9 +131,8 @@ async fn create(
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
-    let app = tenant.app().get();
-    let sql = "SELECT uid FROM webhooks WHERE app_id = ?".to_owned();
-    let existing = tx.fetch_all(sql, |query| query.bind(app)).await?;
+    let sql = "SELECT uid FROM webhooks WHERE app_id = ?";
+    let existing = tx.fetch_all(sql, tenant).await?;
     if existing.len() >= limit as usize {
         return Ok(false);
     }
@@ -181,44 +156,30 @@ async fn create(
         "created_at",
         "updated_at",
     ];
-    tx.run(insert("webhooks", &columns, 1), |query| {
-        bind_state(query, &webhook.state)
-            .bind(webhook.id.as_bytes().to_vec())
-            .bind(app)
-            .bind(webhook.url.as_str().to_owned())
-            .bind(secret.as_bytes().to_vec())
-            .bind(0_i64)
-            .bind(0_i64)
-            .bind(0_i64)
-            .bind(webhook.created_at.get())
-            .bind(webhook.updated_at.get())
-    })
-    .await?;
+    let settings = (webhook.id, tenant, webhook.url.as_str(), secret.as_bytes());
+    let times = (webhook.created_at, webhook.updated_at);
+    let values = (&webhook.state, settings, 0_i64, 0_i64, 0_i64, times);
+    tx.run(insert("webhooks", &columns, 1), values).await?;
     Ok(true)
 }
 
-/// Binds `last, mark, enabled, test_requested, failures, failing_since, next_attempt_at, last_success_at, last_error`.
-fn bind_state(query: Query, state: &WebhookState) -> Query {
-    let WebhookState {
-        last,
-        enabled,
-        test_requested,
-        failures,
-        failing_since,
-        next_attempt_at,
-        last_success_at,
-        last_error,
-    } = state;
-    query
-        .bind(signed(last.position))
-        .bind(i64::from(last.mark))
-        .bind(i64::from(*enabled))
-        .bind(i64::from(*test_requested))
-        .bind(i64::from(*failures))
-        .bind(failing_since.map(Millis::get))
-        .bind(next_attempt_at.get())
-        .bind(last_success_at.map(Millis::get))
-        .bind(last_error.clone())
+/// Binds `last, mark, enabled, test_requested, failures, failing_since, next_attempt_at,
+/// last_success_at, last_error`.
+impl Bind for WebhookState {
+    fn bind_to(&self, query: Query) -> Query {
+        let Self {
+            last,
+            enabled,
+            test_requested,
+            failures,
+            failing_since,
+            next_attempt_at,
+            last_success_at,
+            last_error,
+        } = self;
+        let query = (last.position, last.mark, enabled, test_requested, failures).bind_to(query);
+        (failing_since, next_attempt_at, last_success_at, last_error).bind_to(query)
+    }
 }
 
 fn assignment(change: &WebhookChange) -> &'static str {
@@ -232,17 +193,17 @@ fn assignment(change: &WebhookChange) -> &'static str {
 }
 
 /// Binds the values for `assignment`.
-fn bind_change(query: Query, change: &WebhookChange) -> Query {
-    match change {
-        WebhookChange::Url(url) => query.bind(url.as_str().to_owned()),
-        WebhookChange::Enabled(enabled) => query.bind(i64::from(*enabled)),
-        WebhookChange::Secret {
-            new,
-            keep_old_until,
-        } => query
-            .bind(new.as_bytes().to_vec())
-            .bind(keep_old_until.get()),
-        WebhookChange::Test => query,
+impl Bind for WebhookChange {
+    fn bind_to(&self, query: Query) -> Query {
+        match self {
+            Self::Url(url) => url.as_str().bind_to(query),
+            Self::Enabled(enabled) => enabled.bind_to(query),
+            Self::Secret {
+                new,
+                keep_old_until,
+            } => (new.as_bytes(), keep_old_until).bind_to(query),
+            Self::Test => query,
+        }
     }
 }
 

@@ -1,10 +1,9 @@
 //! Reads a page of a chat's messages, and up to which number no message is missing (`complete_through`).
 
+use super::Tx;
 use super::decode::ColumnReader;
-use super::keys::signed;
 use super::list::{KeyedRow, ListQuery};
 use super::rows::MESSAGE_COLUMNS;
-use super::{Query, Tx};
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{ChatKey, Message, MessageKey, Number, Scope};
@@ -50,8 +49,8 @@ pub(super) async fn page_of_messages(
     let rows = match window {
         Window::After(after) => read_rows(tx, chat, ASCENDING, after, limit).await?,
         Window::Before(before) => {
-            let rows = read_rows(tx, chat, DESCENDING, before.get(), limit);
-            rows.await?.reversed()
+            let rows = read_rows(tx, chat, DESCENDING, before.get(), limit).await?;
+            rows.reversed()
         }
     };
     let start = match window {
@@ -142,14 +141,8 @@ async fn window_rows(
     };
     let from =
         format!("FROM messages WHERE app_id = ? AND chat_number = ? AND {condition} LIMIT ?");
-    let bind = |query: Query| {
-        query
-            .bind(chat.app.get())
-            .bind(chat.number.as_i64())
-            .bind(signed(bound))
-            .bind(i64::from(limit) + 1)
-    };
-    tx.list(&list, &from, bind).await
+    let values = (chat, bound, i64::from(limit) + 1);
+    tx.list(&list, &from, values).await
 }
 
 /// The gaps in `(lo, hi]`: first and last number, in ascending order.
@@ -157,13 +150,7 @@ async fn gaps(tx: &mut Tx, chat: ChatKey, lo: u64, hi: u64) -> Result<Vec<(u64, 
     let sql =
         "SELECT lo, hi FROM number_gaps WHERE scope = ? AND hi > ? AND lo <= ? ORDER BY lo LIMIT ?";
     let rows = tx
-        .fetch_all(sql.to_owned(), |query| {
-            query
-                .bind(Scope::Messages(chat).key())
-                .bind(signed(lo))
-                .bind(signed(hi))
-                .bind(MAX_GAPS)
-        })
+        .fetch_all(sql, (Scope::Messages(chat), lo, hi, MAX_GAPS))
         .await?;
     let range = |row: &AnyRow| {
         let mut row = ColumnReader::over(row);

@@ -5,39 +5,31 @@
 
 use super::bind::Bind;
 use super::changes::log_changes;
-use super::decode::{ColumnReader, counted_columns};
+use super::decode::ColumnReader;
 use super::dialect::Dialect;
 use super::gaps::explained;
-use super::keys::{
-    CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY, bind_chat_key, bind_message_key, bind_precondition_key,
-};
+use super::keys::{CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{Query, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::{
-    ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition,
-};
-use model::{ChatKey, MessageKey, Rev, Scope};
+use model::rows::{ExistingRows, Keys, LedgerEntry, Plan, Precondition};
+use model::{MessageKey, Scope};
 use ports::{Planner, Writer};
 use std::collections::BTreeSet;
 
 #[async_trait]
 impl Writer for SqlStore {
     async fn apply(&self, keys: &Keys, plan: &Planner<'_>) -> Result<Plan> {
-        let mut tx = self.begin_write().await?;
-        let outcome = decide_and_write(&mut tx, keys, plan).await;
-        self.end_write(tx, outcome).await
+        self.write(async |tx| {
+            let plan = plan(&read(tx, keys).await?);
+            write(tx, &plan).await?;
+            Ok(plan)
+        })
+        .await
     }
-}
-
-async fn decide_and_write(tx: &mut Tx, keys: &Keys, plan: &Planner<'_>) -> Result<Plan> {
-    let existing = read(tx, keys).await?;
-    let plan = plan(&existing);
-    write(tx, &plan).await?;
-    Ok(plan)
 }
 
 // ------------------------------------------------------------------------------------------------- read
@@ -56,11 +48,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
             "SELECT app_id, state FROM applications{by_key} WHERE app_id IN ({}){share_lock}",
             placeholders(chunk.len())
         );
-        let rows = tx
-            .fetch_all(sql, |query| {
-                chunk.iter().fold(query, |query, app| query.bind(app.get()))
-            })
-            .await?;
+        let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
             let mut row = ColumnReader::over(row);
             existing.apps.insert(row.app()?, row.state()?);
@@ -70,9 +58,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
         let columns = CHAT_COLUMNS.join(", ");
         let condition = any_of(CHAT_KEY, chunk.len());
         let sql = format!("SELECT {columns} FROM chats{by_key} WHERE {condition}{lock}");
-        let rows = tx
-            .fetch_all(sql, |query| chunk.iter().fold(query, bind_chat_key))
-            .await?;
+        let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
             let row = ColumnReader::over(row).chat_row()?;
             existing.chats.insert(row.key, row);
@@ -81,9 +67,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     for chunk in select_chunks(keys.parents.iter().copied()) {
         let condition = any_of(CHAT_KEY, chunk.len());
         let sql = format!("SELECT app_id, number FROM chats{by_key} WHERE {condition}");
-        let rows = tx
-            .fetch_all(sql, |query| chunk.iter().fold(query, bind_chat_key))
-            .await?;
+        let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
             existing.parents.insert(ColumnReader::over(row).chat_key()?);
         }
@@ -97,12 +81,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     read_messages_by_key(tx, &targets, &mut existing).await?;
     for chunk in select_chunks(keys.uids.iter().copied()) {
         let condition = format!("uid IN ({})", placeholders(chunk.len()));
-        read_messages(tx, by_uid, &condition, &mut existing, |query| {
-            chunk
-                .iter()
-                .fold(query, |query, uid| query.bind(uid.as_bytes().to_vec()))
-        })
-        .await?;
+        read_messages(tx, by_uid, &condition, &mut existing, &chunk).await?;
     }
     // These rows are never changed, so they need no lock. If another writer adds one now, this plan conflicts.
     for chunk in select_chunks(keys.preconditions.iter().copied()) {
@@ -110,10 +89,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
         let sql = format!(
             "SELECT app_id, chat_number, rev, held FROM preconditions{by_key} WHERE {condition}"
         );
-        let bind = |query, (chat, rev): &(ChatKey, Rev)| bind_precondition_key(query, *chat, *rev);
-        let rows = tx
-            .fetch_all(sql, |query| chunk.iter().fold(query, bind))
-            .await?;
+        let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
             let mut row = ColumnReader::over(row);
             let key = (row.chat_key()?, row.rev()?);
@@ -150,10 +126,7 @@ async fn read_messages_by_key(
     let by_key = tx.dialect().by_key;
     for chunk in select_chunks(keys.iter().copied()) {
         let condition = any_of(MESSAGE_KEY, chunk.len());
-        read_messages(tx, by_key, &condition, existing, |query| {
-            chunk.iter().fold(query, bind_message_key)
-        })
-        .await?;
+        read_messages(tx, by_key, &condition, existing, &chunk).await?;
     }
     Ok(())
 }
@@ -163,14 +136,14 @@ async fn read_messages(
     index: &str,
     condition: &str,
     existing: &mut ExistingRows,
-    bind: impl FnOnce(Query) -> Query,
+    values: impl Bind,
 ) -> Result<()> {
     let sql = format!(
         "SELECT {} FROM messages{index} WHERE {condition}{}",
         MESSAGE_COLUMNS.join(", "),
         tx.dialect().lock
     );
-    for row in &tx.fetch_all(sql, bind).await? {
+    for row in &tx.fetch_all(sql, values).await? {
         let row = ColumnReader::over(row).message_row()?;
         existing.messages.insert(row.key, row);
     }
@@ -193,23 +166,24 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     } = plan;
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());
-        tx.run(sql, |query| chunk.bind_to(query)).await?;
+        tx.run(sql, chunk).await?;
     }
     for row in changed_chats {
-        update_chat(tx, row).await?;
+        let sql = update("chats", &CHAT_COLUMNS, CHAT_KEY);
+        tx.run(sql, (row, row.key)).await?;
     }
     for chunk in insert_chunks(new_messages, |row| 150 + row.text_bytes()) {
         let sql = insert("messages", &MESSAGE_COLUMNS, chunk.len());
-        tx.run(sql, |query| chunk.bind_to(query)).await?;
+        tx.run(sql, chunk).await?;
     }
     for row in changed_messages {
-        update_message(tx, row).await?;
+        let sql = update("messages", &MESSAGE_COLUMNS, MESSAGE_KEY);
+        tx.run(sql, (row, row.key)).await?;
     }
     for chunk in insert_chunks(preconditions, |_| 40) {
         let columns = ["app_id", "chat_number", "rev", "held", "checked_at"];
         let sql = insert("preconditions", &columns, chunk.len());
-        tx.run(sql, |query| chunk.iter().fold(query, bind_precondition))
-            .await?;
+        tx.run(sql, chunk).await?;
     }
     write_ledger(tx, ledger).await?;
     log_changes(tx, changes).await
@@ -219,51 +193,28 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
     for chunk in insert_chunks(ledger, |_| 40) {
         let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
         let sql = insert("count_ledger", &columns, chunk.len());
-        tx.run(sql, |query| {
-            chunk.iter().fold(query, |query, entry| {
-                let (kind, app, chat) = counted_columns(entry.counted);
-                let Count { n, bytes } = entry.change;
-                let query = query.bind(kind).bind(app).bind(chat);
-                query.bind(n).bind(bytes)
-            })
-        })
-        .await?;
+        tx.run(sql, chunk).await?;
     }
     Ok(())
 }
 
-fn bind_precondition(query: Query, precondition: &Precondition) -> Query {
-    let Precondition {
-        chat,
-        rev,
-        held,
-        checked_at,
-    } = precondition;
-    bind_precondition_key(query, *chat, *rev)
-        .bind(i64::from(*held))
-        .bind(checked_at.get())
+impl Bind for LedgerEntry {
+    fn bind_to(&self, query: Query) -> Query {
+        (self.counted, self.change).bind_to(query)
+    }
 }
 
-/// Sets every column, including the key, to what `bind_*` binds. The key must be bound once more for the
-/// condition.
+impl Bind for Precondition {
+    fn bind_to(&self, query: Query) -> Query {
+        (self.chat, self.rev, self.held, self.checked_at).bind_to(query)
+    }
+}
+
+/// Sets every column, including the key. The key must be bound once more for the condition.
 fn update(table: &str, columns: &[&str], key: &str) -> String {
     let set: Vec<String> = columns
         .iter()
         .map(|column| format!("{column} = ?"))
         .collect();
     format!("UPDATE {table} SET {} WHERE {key}", set.join(", "))
-}
-
-async fn update_chat(tx: &mut Tx, row: &ChatRow) -> Result<()> {
-    let sql = update("chats", &CHAT_COLUMNS, CHAT_KEY);
-    tx.run(sql, |query| bind_chat_key(row.bind_to(query), &row.key))
-        .await?;
-    Ok(())
-}
-
-async fn update_message(tx: &mut Tx, row: &MessageRow) -> Result<()> {
-    let sql = update("messages", &MESSAGE_COLUMNS, MESSAGE_KEY);
-    tx.run(sql, |query| bind_message_key(row.bind_to(query), &row.key))
-        .await?;
-    Ok(())
 }

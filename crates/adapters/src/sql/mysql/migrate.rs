@@ -203,9 +203,9 @@ pub async fn after_restore(settings: &MysqlSettings) -> Result<RaisedSequences> 
     let mut store = open_mysql(settings)?;
     store.backend.statement_timeout = Duration::MAX;
     store.schema_ready().await?;
-    let mut tx = store.begin_write().await?;
-    let outcome = raise_every_sequence(&mut tx, clock::now()).await;
-    let raised = store.end_write(tx, outcome).await;
+    let raised = store
+        .write(async |tx| raise_every_sequence(tx, clock::now()).await)
+        .await;
     store.close().await;
     raised
 }
