@@ -185,8 +185,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_single_client_never_waits() {
-        let batch = tokio::time::timeout(Duration::from_secs(10), collected(0, 1, previous(1)));
-        assert_eq!(batch.await, Ok(1));
+        let batch =
+            tokio::time::timeout(Duration::from_secs(10), collected(0, 1, previous(1))).await;
+        assert_eq!(batch, Ok(1));
     }
 
     #[tokio::test]

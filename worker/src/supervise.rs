@@ -46,15 +46,16 @@ mod tests {
                 assert!(start >= 2, "a bug");
                 start
             }
-        });
-        assert_eq!(output.await.unwrap(), 2);
+        })
+        .await;
+        assert_eq!(output.unwrap(), 2);
     }
 
     #[tokio::test]
     async fn a_panic_after_the_stop_is_returned_as_an_error() {
         let stop = CancellationToken::new();
         stop.cancel();
-        let output = supervise("test", stop, || async { panic!("a bug") });
-        assert!(matches!(output.await, Err(Error::Internal(_))));
+        let output = supervise("test", stop, || async { panic!("a bug") }).await;
+        assert!(matches!(output, Err(Error::Internal(_))));
     }
 }

@@ -175,10 +175,12 @@ impl Ops {
 
     pub async fn delete_application(&self, tenant: TenantId) -> Result<()> {
         let token = self.application(tenant).await?.token;
-        let deleted = self.change_application(token, async move |store| {
-            store.delete_application(tenant, clock::now()).await
-        });
-        match deleted.await? {
+        let deleted = self
+            .change_application(token, async move |store| {
+                store.delete_application(tenant, clock::now()).await
+            })
+            .await?;
+        match deleted {
             true => Ok(()),
             false => Err(Error::NotFound),
         }

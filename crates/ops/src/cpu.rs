@@ -38,8 +38,9 @@ impl CpuLimiter {
             let result = work();
             drop((turn, permit));
             result
-        });
-        result.await.map_err(Error::internal)
+        })
+        .await;
+        result.map_err(Error::internal)
     }
 }
 

@@ -32,10 +32,12 @@ impl Ops {
         let application = self.application(tenant).await?;
         let (record, secret) = new_key(access, expires_at, now);
         let new = record.clone();
-        let added = self.change_application(application.token, async move |store| {
-            store.add_key(tenant, new, MAX_LIVE_KEYS).await
-        });
-        if added.await? {
+        let added = self
+            .change_application(application.token, async move |store| {
+                store.add_key(tenant, new, MAX_LIVE_KEYS).await
+            })
+            .await?;
+        if added {
             return Ok((application, record, secret));
         }
         // `NotFound` if it was deleted in the meantime.
@@ -62,10 +64,12 @@ impl Ops {
     pub async fn revoke_key(&self, tenant: TenantId, id: &str) -> Result<()> {
         let id = KeyId::parse(id).ok_or(Error::NotFound)?;
         let token = self.application(tenant).await?.token;
-        let revoked = self.change_application(token, async move |store| {
-            store.revoke_key(tenant, id, clock::now()).await
-        });
-        match revoked.await? {
+        let revoked = self
+            .change_application(token, async move |store| {
+                store.revoke_key(tenant, id, clock::now()).await
+            })
+            .await?;
+        match revoked {
             true => Ok(()),
             false => Err(Error::NotFound),
         }

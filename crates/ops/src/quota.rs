@@ -12,10 +12,12 @@ impl Ops {
     /// Sets both limits. They apply to the next request.
     pub async fn set_quota(&self, tenant: TenantId, quota: Quota) -> Result<Application> {
         let token = self.application(tenant).await?.token;
-        let set = self.change_application(token, async move |store| {
-            store.set_quota(tenant, quota, clock::now()).await
-        });
-        match set.await? {
+        let set = self
+            .change_application(token, async move |store| {
+                store.set_quota(tenant, quota, clock::now()).await
+            })
+            .await?;
+        match set {
             true => self.application(tenant).await,
             false => Err(Error::NotFound),
         }

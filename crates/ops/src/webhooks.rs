@@ -52,8 +52,9 @@ impl Ops {
         };
         let store = &self.ports.store;
         let created =
-            retry_conflicts(|| store.create_webhook(tenant, &webhook, &secret, MAX_WEBHOOKS));
-        if created.await? {
+            retry_conflicts(|| store.create_webhook(tenant, &webhook, &secret, MAX_WEBHOOKS))
+                .await?;
+        if created {
             return Ok((webhook, secret.to_text()));
         }
         // `NotFound` if it was deleted in the meantime.

@@ -112,8 +112,10 @@ impl RabbitQueue {
                 let outgoing = Outgoing::new(COMMANDS, queue, std::slice::from_ref(body));
                 retry(|| self.inner.publish(&outgoing)).await?;
             }
-            let ack = channel.basic_ack(message.delivery_tag, BasicAckOptions::default());
-            ack.await.map_err(|error| self.failed(&error))?;
+            let ack = channel
+                .basic_ack(message.delivery_tag, BasicAckOptions::default())
+                .await;
+            ack.map_err(|error| self.failed(&error))?;
             decided += 1;
         }
         close(&channel).await;

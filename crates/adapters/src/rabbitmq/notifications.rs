@@ -79,14 +79,16 @@ async fn publish_on(connection: &Connection, outgoing: &MemoryNotifier) -> lapin
             continue;
         }
         let body = serde_json::to_vec(&notification).expect("a notification is JSON");
-        let confirm = channel.basic_publish(
-            LIVE.into(),
-            "".into(),
-            BasicPublishOptions::default(),
-            &body,
-            BasicProperties::default(),
-        );
-        confirm.await?.await?;
+        let confirm = channel
+            .basic_publish(
+                LIVE.into(),
+                "".into(),
+                BasicPublishOptions::default(),
+                &body,
+                BasicProperties::default(),
+            )
+            .await?;
+        confirm.await?;
     }
 }
 
@@ -124,13 +126,14 @@ async fn consume_on(connection: &Connection, incoming: &MemoryNotifier) -> lapin
         no_ack: true,
         ..BasicConsumeOptions::default()
     };
-    let consumer = channel.basic_consume(
-        queue.name().clone(),
-        "".into(),
-        options,
-        FieldTable::default(),
-    );
-    let mut notifications = consumer.await?;
+    let mut notifications = channel
+        .basic_consume(
+            queue.name().clone(),
+            "".into(),
+            options,
+            FieldTable::default(),
+        )
+        .await?;
     let mut bind_again = interval(BIND_INTERVAL);
     loop {
         tokio::select! {

@@ -240,14 +240,16 @@ async fn send(channel: &Channel, message: &Outgoing) -> lapin::Result<Confirmati
         mandatory: true,
         ..BasicPublishOptions::default()
     };
-    let confirm = channel.basic_publish(
-        message.exchange.into(),
-        message.routing_key.as_str().into(),
-        options,
-        &message.body,
-        message.properties.clone(),
-    );
-    confirm.await?.await
+    let confirm = channel
+        .basic_publish(
+            message.exchange.into(),
+            message.routing_key.as_str().into(),
+            options,
+            &message.body,
+            message.properties.clone(),
+        )
+        .await?;
+    confirm.await
 }
 
 fn outcome(confirmation: Confirmation) -> PublishOutcome {

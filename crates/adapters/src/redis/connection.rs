@@ -137,8 +137,9 @@ impl Connection {
         }
         let opened = self
             .client
-            .get_multiplexed_async_connection_with_config(&self.config);
-        match opened.await {
+            .get_multiplexed_async_connection_with_config(&self.config)
+            .await;
+        match opened {
             Ok(connection) => {
                 let number = self.opened.fetch_add(1, Ordering::Relaxed);
                 let current = Current { connection, number };

@@ -262,13 +262,17 @@ impl Numbers for RedisNumbers {
                 }
                 Answer::Other(taken) => return Ok(taken),
                 Answer::Need(lease) => {
-                    let refill = timeout_at(deadline, self.refill(scope, lease));
-                    refill.await.map_err(late)??;
+                    timeout_at(deadline, self.refill(scope, lease))
+                        .await
+                        .map_err(late)??;
                 }
                 // In each process, one caller per scope asks again. The others wait in line behind it.
                 Answer::Wait if turn.is_none() => {
-                    let first = timeout_at(deadline, self.turns.wait(scope));
-                    turn = Some(first.await.map_err(late)?);
+                    turn = Some(
+                        timeout_at(deadline, self.turns.wait(scope))
+                            .await
+                            .map_err(late)?,
+                    );
                 }
                 Answer::Wait => {
                     timeout_at(deadline, sleep(pause)).await.map_err(late)?;
