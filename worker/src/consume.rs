@@ -1,8 +1,7 @@
 //! Consumes one queue: collects deliveries into a batch, processes it with `ops`, and settles each
 //! delivery.
 //!
-//! A delivery is acknowledged only after its effect is committed and its index command is confirmed (I10,
-//! W25).
+//! A delivery is acknowledged only after its effect is committed and its index command is confirmed.
 
 use crate::batch::{self, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};

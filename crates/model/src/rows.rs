@@ -316,6 +316,7 @@ pub enum CommandOutcome {
     PreconditionFailed,
     /// The application was deleted meanwhile, so the command has no effect.
     ApplicationDeleted,
-    /// The number belongs to another uid. This must not happen (I3); nothing was changed.
+    /// The number belongs to another uid. This must not happen, because each number is assigned
+    /// only once. Nothing was changed.
     Collision,
 }

@@ -1,4 +1,4 @@
-//! Finds numbers that were assigned but never stored, and records them in the gap ledger with a cause (I5).
+//! Finds numbers that were assigned but never stored, and records them in the gap ledger with a cause.
 //! Nothing else adds gaps to that ledger.
 //!
 //! A missing number may belong to a command that is still in a queue. So a pass first marks the last assigned

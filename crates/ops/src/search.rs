@@ -1,6 +1,6 @@
 //! Search, and lists that span all tenants. The index finds messages, but their contents are read
 //! from the store, so a message that is no longer visible there is never returned, even if the
-//! index lags behind (I7, I8).
+//! index lags behind.
 
 use crate::{MaybeStored, Ops};
 use model::error::Result;

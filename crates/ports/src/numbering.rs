@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::{ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
 
-/// Assigns numbers, each only once and in ascending order (I3, I4), usually without a call to SQL.
+/// Assigns numbers, each only once and in ascending order, usually without a call to SQL.
 #[async_trait]
 pub trait Numbers: Send + Sync {
     /// The next number of `scope`. With a claim, the number is remembered for the claim's uid, so that a

@@ -6,7 +6,7 @@ use model::command::{DeadLetterReason, DecodeError, Envelope, Queue};
 use model::error::{Error, Result};
 
 /// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be lost any
-/// more (I1).
+/// more.
 #[async_trait]
 pub trait Publisher: Send + Sync {
     /// Reserves a slot for one publish. `Busy` if none becomes free within 200 ms. Callers reserve a slot
@@ -61,7 +61,7 @@ pub trait Settle: Send {
     /// waits for the confirm, the publisher receives `error`.
     async fn nack(self: Box<Self>, error: Error);
     /// Makes a dead letter of a command that no worker can process. Returns once the command is stored in the
-    /// dead letter queue, or its publisher has received the error. Only then is the delivery acknowledged (I10).
+    /// dead letter queue, or its publisher has received the error. Only then is the delivery acknowledged.
     async fn dead_letter(self: Box<Self>, reason: DeadLetterReason, detail: String) -> Result<()>;
     /// Called when a `Delivery` is dropped without being settled: the command is requeued, or its publisher receives
     /// `OutcomeUnknown`.

@@ -8,7 +8,7 @@ use model::{
     Token, Uid,
 };
 
-/// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact (I6). A message is
+/// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact. A message is
 /// visible only if the message, its chat and its application are live.
 #[async_trait]
 pub trait Reader: Send + Sync {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Finds the keys of messages by their words. The contents of a hit are read from the store, never from the
-/// index (I7, I8).
+/// index.
 #[async_trait]
 pub trait Search: Send + Sync {
     /// Writes to the index. Order and repetition do not matter: a lower version never replaces a higher

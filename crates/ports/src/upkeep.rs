@@ -34,7 +34,7 @@ pub trait Upkeep: Send + Sync {
     /// Corrects a count that `audit` found to be wrong. Does nothing if the count is already right again.
     async fn repair(&self, drift: &Drift) -> Result<()>;
 
-    // The ledger of gaps: numbers that were assigned but never stored (I5).
+    // The ledger of gaps: numbers that were assigned but never stored.
 
     /// Scopes of chats and messages that have unexplained numbers, ordered by key.
     async fn unexplained(&self, after: Option<Scope>, limit: u32) -> Result<Vec<Watermark>>;

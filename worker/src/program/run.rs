@@ -78,7 +78,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     Ok(())
 }
 
-/// Creates the search index whenever it is missing, and fills it from the database (I12). Replaces one that was built by
+/// Creates the search index whenever it is missing, and fills it from the database. Replaces one that was built by
 /// older rules, and removes unused ones.
 async fn maintain_index(cluster: Cluster, stop: CancellationToken) {
     loop {

@@ -1,7 +1,7 @@
 //! Translates a `SearchRequest` into a query of Elasticsearch, and its response into `Hits`.
 //!
 //! User input never reaches the server as query syntax: words are values of term queries, prefixed with
-//! their owner (W38). The score says first how well each piece of the query matches, then how relevant the
+//! their owner. The score says first how well each piece of the query matches, then how relevant the
 //! message is by BM25.
 
 use super::schema::{

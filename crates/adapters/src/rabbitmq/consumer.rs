@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// After this many deliveries that were never acknowledged, a message moves to the suspect queue, where it is processed
-/// alone: it may have crashed its workers (W21).
+/// alone: it may have crashed its workers.
 const MAX_REDELIVERIES: u32 = 10;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The pause between two attempts to move a message to another queue.

@@ -7,7 +7,7 @@ use model::clock;
 use model::command::{DecodeError, Envelope, decode};
 use uuid::Uuid;
 
-/// The delivery mode of messages that survive a restart of the broker (W4).
+/// The delivery mode of messages that survive a restart of the broker.
 const PERSISTENT: u8 = 2;
 /// Written by quorum queues: how often a message was delivered and requeued without an ack.
 const DELIVERY_COUNT: &str = "x-delivery-count";

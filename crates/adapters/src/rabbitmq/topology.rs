@@ -1,7 +1,7 @@
 //! Exchanges and queues. Declaring existing ones again changes nothing.
 //!
 //! Every queue is a quorum queue and sets all arguments explicitly. Otherwise defaults that differ between
-//! releases of RabbitMQ would decide whether messages can be lost (W22).
+//! releases of RabbitMQ would decide whether messages can be lost.
 
 use super::connection::describe;
 use super::message::text;

@@ -15,7 +15,7 @@ use ports::{
 };
 use sqlx::any::AnyRow;
 
-/// The columns that `application` reads from `applications a`. The same statement counts the chats (I6).
+/// The columns that `application` reads from `applications a`. The same statement counts the chats.
 fn application_columns() -> String {
     format!(
         "a.token, a.name, a.created_at, a.updated_at, {}, {}",

@@ -1,5 +1,5 @@
 //! Continues every sequence far higher after the database was restored from a backup, because the numbers
-//! that were taken since the backup are not known (I3). Webhooks start again.
+//! that were taken since the backup are not known. Webhooks start again.
 
 use super::Tx;
 use super::decode::ColumnReader;

@@ -110,7 +110,7 @@ async fn migrate(pool: &AnyPool) -> Result<()> {
 
 impl SqlStore {
     /// A backup does not contain the numbers that were taken after it was made. The first start from a
-    /// backup therefore continues all sequences far higher (I3).
+    /// backup therefore continues all sequences far higher.
     async fn raise_sequences_after_restore(&self) -> Result<()> {
         let raised = self.write(raise_sequences_of_backup).await?;
         if let Some(RaisedSequences { scopes, by }) = raised {

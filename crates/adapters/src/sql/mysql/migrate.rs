@@ -198,7 +198,7 @@ fn migration_error(error: MigrateError) -> Error {
 }
 
 /// To be called after the database was restored from a backup, while nothing else writes to it. Raises
-/// every sequence far above any number that can have been taken since the backup (I3).
+/// every sequence far above any number that can have been taken since the backup.
 pub async fn after_restore(settings: &MysqlSettings) -> Result<RaisedSequences> {
     let mut store = open_mysql(settings)?;
     store.backend.statement_timeout = Duration::MAX;
