@@ -4,7 +4,7 @@ use super::Route;
 use super::search;
 use crate::error::HttpProblem;
 use crate::paths::BASE_PATH;
-use crate::request::auth::{ChatRequest, TenantRequest, UnauthenticatedRequest};
+use crate::request::auth::{ChatRequest, UnauthenticatedRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::EntityTag;
 use crate::request::fields::{Fields, RequestBody};
