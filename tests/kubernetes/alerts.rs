@@ -159,7 +159,7 @@ impl AlertTest {
                     let call = client.call(method.clone(), &messages);
                     let call = match method == Method::GET {
                         true => call,
-                        false => call.json(&json!({ "content": "one of many" })),
+                        false => call.json(json!({ "content": "one of many" })),
                     };
                     call.try_send().await.ok();
                     tokio::time::sleep(pause).await;

@@ -3,7 +3,8 @@
 use serde_json::json;
 use testkit::client::Client;
 use testkit::eventually::eventually;
-use testkit::kubernetes::{SOON, System, repository};
+use testkit::kubernetes::{SOON, System};
+use testkit::repository::repository;
 
 const SECRET: &str = "billing-credentials";
 
@@ -18,7 +19,7 @@ async fn a_key_in_a_secret_is_replaced_without_an_interruption() {
     let token = system.secret_value(SECRET, "token");
     let first = system.secret_value(SECRET, "key");
     let chats = format!("/api/v1/applications/{token}/chats");
-    let old = client.with_key(Some(&first));
+    let old = client.with_key(&first);
     old.post(&chats, json!({})).await.expect(201);
 
     // The value has to be new, also if an earlier test has replaced a key.
@@ -28,7 +29,7 @@ async fn a_key_in_a_secret_is_replaced_without_an_interruption() {
     system.kubectl(&[&annotate[..], &[&rotation]].concat());
     let key = async || system.secret_value(SECRET, "key");
     let second = eventually(SOON, key, |key| *key != first).await;
-    let new = client.with_key(Some(&second));
+    let new = client.with_key(&second);
     for client in [&old, &new] {
         client.post(&chats, json!({})).await.expect(201);
     }

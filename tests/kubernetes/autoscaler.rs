@@ -5,8 +5,9 @@ use crate::load_test::LoadTest;
 use serde_json::{Value, json};
 use std::io::Read;
 use std::process::Command;
-use testkit::kubernetes::{System, repository};
+use testkit::kubernetes::System;
 use testkit::process::Process;
+use testkit::repository::repository;
 
 const AUTOSCALER: &str = "horizontalpodautoscaler/acme-api";
 

@@ -4,7 +4,8 @@ use serde_json::Value;
 use std::fs::DirEntry;
 use std::path::Path;
 use std::process::Command;
-use testkit::kubernetes::{Installer, System, repository, run};
+use testkit::kubernetes::{Installer, System, run};
+use testkit::repository::repository;
 use testkit::tour;
 
 /// A namespace without any objects.

@@ -6,7 +6,8 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::process::Command;
 use testkit::eventually::eventually;
-use testkit::kubernetes::{NEXT_VERSION, SOON, System, VERSION, repository, run};
+use testkit::kubernetes::{NEXT_VERSION, SOON, System, VERSION, run};
+use testkit::repository::repository;
 
 const PODS: &str = "--selector=app.kubernetes.io/name=chat-operator";
 const WAIT: [&str; 2] = ["--wait", "--timeout=2m"];

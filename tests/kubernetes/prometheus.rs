@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use testkit::client::Client;
 use testkit::dashboards::{change_rules, fire_at_once, list, text};
 use testkit::eventually::eventually;
-use testkit::kubernetes::{SOON, System, fetched, repository};
+use testkit::kubernetes::{SOON, System, fetched};
 use testkit::prometheus::Prometheus;
+use testkit::repository::repository;
 use testkit::traffic::send_traffic;
 use tokio::task::JoinSet;
 

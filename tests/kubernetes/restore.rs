@@ -8,7 +8,8 @@ use std::process::Command;
 use std::time::Instant;
 use testkit::client::Client;
 use testkit::eventually::eventually;
-use testkit::kubernetes::{SOON, System, repository};
+use testkit::kubernetes::{SOON, System};
+use testkit::repository::repository;
 use testkit::tour::{self, shell_blocks};
 
 pub(crate) const PAGE: &str = "docs/cluster.md";

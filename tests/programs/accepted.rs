@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;
 use testkit::addresses::Addresses;
-use testkit::client::Client;
+use testkit::client::{Client, token_of};
 use testkit::eventually::eventually;
-use testkit::process::built;
+use testkit::process::{built, run};
 use testkit::program::Program;
 use testkit::seed::Seed;
 use tokio::runtime::Handle;
@@ -119,7 +119,7 @@ fn object(value: impl Strategy<Value = String>) -> impl Strategy<Value = String>
 }
 
 async fn check(client: &Client, url: &str, bodies: &Bodies) {
-    let original = application(client).await;
+    let original = client.create_application().await;
     let chats = format!("{original}/chats");
     let chat = match create(client, &chats, &bodies.chat).await {
         Some(chat) => chat,
@@ -139,17 +139,12 @@ async fn check(client: &Client, url: &str, bodies: &Bodies) {
     for path in &accepted {
         wait_until_found(client, &chat, path).await;
     }
-    let copy = application(client).await;
+    let copy = client.create_application().await;
     copy_application(client, url, &original, &copy).await;
     edit_and_delete(client, &chat, &accepted).await;
     for application in [original, copy] {
         client.delete(&application).await.expect(202);
     }
-}
-
-async fn application(client: &Client) -> String {
-    let created = client.post("/api/v1/applications", json!({ "name": "a" }));
-    created.await.expect(201).location()
 }
 
 /// Sends the body. If it is accepted, the new object must be read as it was sent, and its path is returned.
@@ -160,7 +155,7 @@ async fn create(client: &Client, list: &str, body: &str) -> Option<String> {
         return None;
     }
     let path = created.expect(201).location();
-    let shown = read_when_stored(client, &path).await;
+    let shown = client.read_when_stored(&path).await;
     let sent: Value = serde_json::from_str(body).expect("only valid JSON is accepted");
     for field in ["name", "content", "author", "metadata"] {
         assert_eq!(shown[field], sent[field], "{field} of {body}");
@@ -168,20 +163,9 @@ async fn create(client: &Client, list: &str, body: &str) -> Option<String> {
     Some(path)
 }
 
-async fn read_when_stored(client: &Client, path: &str) -> Value {
-    let read = eventually(
-        TIMEOUT,
-        || client.get(path),
-        |response| response.status != 202,
-    );
-    read.await.expect(200).body
-}
-
 async fn wait_until_found(client: &Client, chat: &str, path: &str) {
-    let status = format!("{path}/status");
-    let searchable = |response: &testkit::client::Response| response.body["searchable"] == true;
-    eventually(TIMEOUT, || client.get(&status), searchable).await;
-    let message = read_when_stored(client, path).await;
+    client.wait_until_searchable(path).await;
+    let message = client.read_when_stored(path).await;
     let text = message["content"].as_str().expect("a message has content");
     let number = message["number"].as_u64().expect("a message has a number");
     let generated = NaughtyString {
@@ -200,13 +184,9 @@ async fn copy_application(client: &Client, url: &str, from: &str, to: &str) {
         chatctl
             .env_clear()
             .env("CHATCTL_URL", url)
-            .env(
-                "CHATCTL_TOKEN",
-                application.rsplit('/').next().unwrap_or_default(),
-            )
+            .env("CHATCTL_TOKEN", token_of(application))
             .args([command, name]);
-        let ran = chatctl.output().expect("chatctl can be started");
-        assert!(ran.status.success(), "{command}: {ran:?}");
+        run(chatctl).await.expect(0);
     }
     // A cluster has accepted all of it, and may still be storing it.
     let original = contents(client, from).await;
@@ -231,16 +211,10 @@ async fn contents(client: &Client, application: &str) -> Vec<Value> {
 /// Gives the first message the text and metadata of the last one, and deletes them one by one.
 async fn edit_and_delete(client: &Client, chat: &str, messages: &[String]) {
     if let [first, .., last] = messages {
-        let last = read_when_stored(client, last).await;
+        let last = client.read_when_stored(last).await;
         let change = json!({ "content": last["content"], "metadata": last["metadata"] });
         let edited = client.patch(first, change.clone()).await.expect(202);
-        let rev = edited.body["rev"].clone();
-        let shown = eventually(
-            TIMEOUT,
-            || client.get(first),
-            |response| response.body["rev"] == rev,
-        );
-        let shown = shown.await.body;
+        let shown = client.read_revision(first, &edited.body["rev"]).await;
         assert_eq!(
             json!({ "content": shown["content"], "metadata": shown["metadata"] }),
             change
@@ -248,21 +222,11 @@ async fn edit_and_delete(client: &Client, chat: &str, messages: &[String]) {
     }
     for (index, message) in messages.iter().enumerate() {
         client.delete(message).await.expect(202);
-        eventually(
-            TIMEOUT,
-            || client.get(message),
-            |response| response.status == 410,
-        )
-        .await;
+        client.wait_until_deleted(message).await;
         for remaining in &messages[index + 1..] {
             client.get(remaining).await.expect(200);
         }
     }
     client.delete(chat).await.expect(202);
-    eventually(
-        TIMEOUT,
-        || client.get(chat),
-        |response| response.status == 410,
-    )
-    .await;
+    client.wait_until_deleted(chat).await;
 }

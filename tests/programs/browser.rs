@@ -11,9 +11,9 @@ use std::time::Duration;
 use testkit::browser::{Browser, Chromium};
 use testkit::client::Client;
 use testkit::eventually::eventually;
-use testkit::kubernetes::repository;
 use testkit::program::Program;
 use testkit::proxy::Proxy;
+use testkit::repository::repository;
 use tokio::net::TcpListener;
 
 /// A browser notices a silent connection after 40 seconds at the latest.

@@ -2,10 +2,10 @@
 //! use them are in tests/scripts/clients/.
 
 use std::process::Command;
-use testkit::kubernetes::repository;
+use testkit::process::run;
 use testkit::program::{ADMIN_KEY, Program};
+use testkit::repository::repository;
 use testkit::skip::{require_programs, require_success};
-use tokio::task::spawn_blocking;
 
 const NODE: [&str; 2] = ["node:nodejs", "npm:npm"];
 const PYTHON: [&str; 2] = ["python3:python3", "pip3:python3-pip"];
@@ -35,15 +35,6 @@ async fn check(name: &str, programs: &[&str]) {
     let program = Program::start_with_keys(&dir.path().join("data")).await;
     let mut command = script();
     command.args([name, &program.addresses.apis[0], ADMIN_KEY]);
-    let ran = spawn_blocking(move || command.output()).await;
-    let ran = ran
-        .expect("running a program does not panic")
-        .expect("the script can be started");
-    let printed = [ran.stdout, ran.stderr].concat();
-    assert!(
-        ran.status.success(),
-        "{}",
-        String::from_utf8_lossy(&printed)
-    );
+    run(command).await.expect(0);
     program.stop().await;
 }

@@ -40,10 +40,7 @@ async fn the_commands_of_chat_worker_do_what_their_help_says() {
 
 /// Returns the path of the chat once all messages are stored and can be found.
 async fn a_chat_with_messages(client: &Client, count: u64) -> String {
-    let created = client.post("/api/v1/applications", json!({ "name": "commands" }));
-    let application = created.await.expect(201).location();
-    let chats = format!("{application}/chats");
-    let chat = client.post(&chats, json!({})).await.expect(201).location();
+    let chat = client.create_chat().await;
     for number in 1..=count {
         let body = json!({ "content": format!("commanded {number}") });
         let sent = client.post(&format!("{chat}/messages"), body).await;

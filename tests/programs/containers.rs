@@ -4,10 +4,10 @@
 use serde_json::{Map, Value, json};
 use std::fs::read_to_string;
 use std::process::Command;
-use testkit::cluster::http;
-use testkit::kubernetes::repository;
+use testkit::http::http;
 use testkit::process::{Process, built};
 use testkit::program::Program;
+use testkit::repository::repository;
 
 #[test]
 fn compose_publishes_only_the_api_and_only_on_loopback() {
@@ -65,11 +65,11 @@ async fn the_api_of_compose_needs_no_key_but_refuses_other_hosts_and_websites() 
         ("Origin", "https://example.com", 403),
         ("Host", "example.com", 403),
     ] {
-        let request = http().unwrap().post(format!("{base}/api/v1/applications"));
+        let request = http().post(format!("{base}/api/v1/applications"));
         let response = request.header(header, value).json(&json!({})).send().await;
         assert_eq!(response.unwrap().status(), status, "{header}: {value}");
     }
-    let page = http().unwrap().get(&base).send().await.unwrap();
+    let page = http().get(&base).send().await.unwrap();
     assert!(page.text().await.unwrap().contains("page.js"));
 }
 
@@ -94,7 +94,7 @@ async fn the_image_of_chat_standalone_starts_without_settings_and_requires_keys(
     }
     let program = Program::start_with(&data, &settings).await;
     let url = format!("{}/api/v1/applications", program.addresses.apis[0]);
-    let response = http().unwrap().get(url).send().await.unwrap();
+    let response = http().get(url).send().await.unwrap();
     assert_eq!(response.status(), 401);
     program.stop().await;
 }

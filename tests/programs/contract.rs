@@ -3,9 +3,10 @@
 use reqwest::Method;
 use reqwest::header::{HeaderName, HeaderValue};
 use serde_json::{Value, json};
-use testkit::client::{Client, Response};
+use testkit::client::Client;
 use testkit::contract::Contract;
 use testkit::program::Program;
+use testkit::response::Response;
 
 #[tokio::test]
 async fn every_kind_of_wrong_response_is_detected() {

@@ -13,12 +13,13 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use testkit::checker::{Invocation, Operation, OperationResult};
-use testkit::client::{Client, Response};
+use testkit::client::Client;
 use testkit::cluster::{Cluster, Database, Role, Size};
 use testkit::eventually::eventually;
 use testkit::gate::{Gate, Gates, POISON};
 use testkit::load::Load;
 use testkit::queues::{LAG, Message, Queues};
+use testkit::response::Response;
 use testkit::seed::Seed;
 
 const ONE_OF_EACH: Size = Size {
@@ -43,7 +44,8 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
     let mut system = ClusterUnderLoad::on(cluster, seed, Load::new(u64::MAX)).await;
     system.writers.wait_for_creates(100).await;
     let editor = Client::new(&system.cluster.addresses()).await;
-    let edited = send_message_in_new_chat(&editor, "as created").await;
+    let chat = editor.create_chat().await;
+    let edited = editor.create_message(&chat, "as created").await;
     eventually(TIMEOUT, || editor.get(&edited), |read| read.status == 200).await;
     let workers = system.cluster.members(&Role::WORKERS);
     let [_, messages, indexing] = workers[..] else {
@@ -56,7 +58,7 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
     };
     let (edits, ()) = tokio::join!(edit_same_state(&editor, &edited, 1), load);
     for response in edits {
-        response.problem(503, "outcome-unknown");
+        response.expect_problem(503, "outcome-unknown");
     }
     let (mut cluster, client, history) = system.finish().await;
     let queues = cluster.addresses().queues.expect("a cluster has queues");
@@ -96,7 +98,7 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
         .partition(|response| response.status == 200);
     assert_eq!(applied.len(), 1, "{applied:?}, {refused:?}");
     for response in refused {
-        response.problem(412, "precondition-failed");
+        response.expect_problem(412, "precondition-failed");
     }
     assert_eq!(editor.get(&edited).await.body, applied[0].body);
 
@@ -171,7 +173,8 @@ async fn a_command_that_kills_every_worker_becomes_the_only_dead_letter() {
     system.writers.wait_for_creates(100).await;
     gates.close(Gate::InsertingPoison).await;
     let client = Client::new(&system.cluster.addresses()).await;
-    let location = send_message_in_new_chat(&client, POISON).await;
+    let chat = client.create_chat().await;
+    let location = client.create_message(&chat, POISON).await;
 
     let worker = system.cluster.members(&[Role::Messages])[0];
     // Ten times beside other messages, once alone with the other commands of its message if it has any, and three times
@@ -205,19 +208,6 @@ async fn a_command_that_kills_every_worker_becomes_the_only_dead_letter() {
     cluster.stop().await;
 }
 
-/// Sends a message in a new chat of a new application. Returns the path of the message.
-async fn send_message_in_new_chat(client: &Client, content: &str) -> String {
-    let mut path = "/api/v1/applications".to_owned();
-    for (list, field) in [("/chats", "name"), ("/messages", "name"), ("", "content")] {
-        let made = client
-            .post(&path, json!({ field: content }))
-            .await
-            .expect(201);
-        path = format!("{}{list}", made.location());
-    }
-    path
-}
-
 /// Sends five edits, each of them for the state after the create and with its own idempotency key. Each waits up to `wait_s`
 /// seconds for its outcome.
 async fn edit_same_state(client: &Client, message: &str, wait_s: u8) -> Vec<Response> {
@@ -225,7 +215,7 @@ async fn edit_same_state(client: &Client, message: &str, wait_s: u8) -> Vec<Resp
         let text = format!("edit {n}");
         let edit = client.call(Method::PATCH, message).idempotency_key(&text);
         let edit = edit.header("If-Match", "\"0-0\"").wait(wait_s);
-        edit.json(&json!({ "content": text })).send()
+        edit.json(json!({ "content": text })).send()
     });
     join_all(edits).await
 }

@@ -4,14 +4,17 @@
 use std::collections::BTreeMap;
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
+use testkit::repository::repository;
 
 #[test]
 fn the_architecture_names_only_existing_files() {
-    let path = repository().join("ARCHITECTURE.md");
+    let path = repository("ARCHITECTURE.md");
     let text = read_to_string(path).expect("ARCHITECTURE.md can be read");
     let names = text.lines().flat_map(code_in);
     let missing: Vec<&str> = names
-        .filter(|name| is_path(name.trim_end_matches('/')) && !repository().join(name).exists())
+        .filter(|name| {
+            is_path(name.trim_end_matches('/')) && !PathBuf::from(repository(name)).exists()
+        })
         .collect();
     assert!(missing.is_empty(), "these do not exist: {missing:?}");
 }
@@ -24,7 +27,7 @@ fn the_guarantees_name_only_existing_files_and_functions() {
         let mut file = None;
         for word in code_in(text) {
             if is_path(word) {
-                let path = repository().join(word);
+                let path = PathBuf::from(repository(word));
                 if !path.exists() {
                     wrong.push(format!("line {line}: {word} does not exist"));
                 }
@@ -74,12 +77,8 @@ fn every_guarantee_and_failure_window_names_its_test() {
     }
 }
 
-fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
 fn guarantees() -> String {
-    let path = repository().join("docs/guarantees.md");
+    let path = repository("docs/guarantees.md");
     read_to_string(path).expect("docs/guarantees.md can be read")
 }
 

@@ -74,11 +74,6 @@ impl EventStream {
     }
 }
 
-async fn create_application(client: &Client) -> String {
-    let created = client.post("/apps", json!({ "name": "streamed" })).await;
-    created.expect(201).location()
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_that_read_nothing_need_little_memory_and_delay_nobody() {
     const STALLED: usize = 100;
@@ -86,9 +81,8 @@ async fn readers_that_read_nothing_need_little_memory_and_delay_nobody() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
-    let chats = format!("{application}/chats");
-    let chat = client.post(&chats, json!({})).await.expect(201).location();
+    let application = client.create_application().await;
+    let chat = client.create_chat_in(&application).await;
     let events = format!("{application}/events");
     let mut stalled = Vec::new();
     for _ in 0..STALLED {
@@ -134,7 +128,7 @@ async fn streams_take_no_connection_from_others_and_end_with_a_time_to_return() 
     let settings = [("CHAT_MAX_CONNECTIONS", "3")];
     let mut program = Program::start_with(&dir.path().join("data"), &settings).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
+    let application = client.create_application().await;
     let mut streams = Vec::new();
     for _ in 0..5 {
         streams.push(EventStream::open(&program, &format!("{application}/events")).await);
@@ -163,20 +157,19 @@ async fn a_user_without_events_learns_every_25_seconds_how_far_the_log_is() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
+    let application = client.create_application().await;
     let (events, tokens) = (
         format!("{application}/events"),
         format!("{application}/tokens"),
     );
     let issued = client.post(&tokens, json!({ "user": "ada" })).await;
-    let token = issued.expect(200).body["token"].clone();
-    let token = token.as_str().expect("a token is text");
+    let token = issued.expect(200).string("token").to_owned();
     let authorization = format!("Authorization: Bearer {token}\r\n");
     let mut stream = EventStream::open_with(&program, &events, &authorization).await;
     let chats = format!("{application}/chats");
     client.post(&chats, json!({})).await.expect(201);
     let page = client.get(&events).await.expect(200);
-    let last = page.body["next"].as_str().expect("an id is text");
+    let last = page.string("next");
     let heartbeat = format!("id: {last}\nevent: position\ndata: {{}}\n\n");
     let arrives = timeout(TIMEOUT, stream.read_until(&heartbeat)).await;
     arrives.expect("the stream sends its position");
@@ -204,15 +197,14 @@ async fn users_of_a_cluster_see_each_other_on_every_process() {
         return;
     };
     let client = Client::new(&cluster.addresses()).await;
-    let application = create_application(&client).await;
-    let chats = format!("{application}/chats");
-    let chat = client.post(&chats, json!({})).await.expect(201).location();
+    let application = client.create_application().await;
+    let chat = client.create_chat_in(&application).await;
     let join = async |user: &str| {
         let member = format!("{chat}/members/{user}");
         client.call(Method::PUT, &member).send().await.expect(204);
         let tokens = format!("{application}/tokens");
         let issued = client.post(&tokens, json!({ "user": user })).await;
-        client.with_key(issued.expect(200).body["token"].as_str())
+        client.with_key(issued.expect(200).string("token"))
     };
     let (ada, bob) = (join("ada").await, join("bob").await);
     // Requests go to the processes in turn.
@@ -239,10 +231,7 @@ async fn users_of_a_cluster_see_each_other_on_every_process() {
         () = both_are_told => {}
         () = typing => panic!("not every process was told"),
     }
-    let messages = format!("{chat}/messages");
-    ada.post(&messages, json!({ "content": "hello" }))
-        .await
-        .expect(201);
+    ada.create_message(&chat, "hello").await;
     for stream in &mut streams {
         read_until(stream, "event: message.created\n").await;
     }
@@ -252,7 +241,7 @@ async fn users_of_a_cluster_see_each_other_on_every_process() {
         .expect(204);
     for stream in &mut streams {
         read_until(stream, "event: member.left\n").await;
-        bob.get(&chat).await.problem(404, "not-found");
+        bob.get(&chat).await.expect_problem(404, "not-found");
     }
     drop(streams);
     cluster.stop().await;

@@ -12,14 +12,14 @@ mod messages;
 mod search;
 
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::time::Duration;
 use testkit::addresses::Addresses;
-use testkit::client::{Client, Response};
+use testkit::client::Client;
 use testkit::cluster::{Cluster, Database, Size};
-use testkit::eventually::eventually;
 use testkit::metrics::wait_until_idle;
 use testkit::program::Program;
+use testkit::response::Response;
 use testkit::url::encoded;
 
 /// Time for workers and the index to catch up.
@@ -84,57 +84,18 @@ async fn check_everything(addresses: &Addresses) {
     wait_until_idle(&client, TIMEOUT).await;
 }
 
-/// The path of a new application.
-async fn create_application(client: &Client) -> String {
-    let created = client.post("/api/v1/applications", json!({ "name": "flow" }));
-    created.await.expect(201).location()
-}
-
 /// Creates a chat in a new application, and waits until it is stored. Returns its path.
 async fn create_chat(client: &Client) -> String {
-    let application = create_application(client).await;
-    let created = client
-        .post(&format!("{application}/chats"), json!({}))
-        .await;
-    let path = created.expect(201).location();
-    read_when_stored(client, &path).await;
-    path
+    let chat = client.create_chat().await;
+    client.read_when_stored(&chat).await;
+    chat
 }
 
 /// Creates a message, and waits until it is stored. Returns its path.
 async fn create_message(client: &Client, chat: &str, content: &str) -> String {
-    let body = json!({ "content": content });
-    let created = client.post(&format!("{chat}/messages"), body).await;
-    let path = created.expect(201).location();
-    read_when_stored(client, &path).await;
-    path
-}
-
-/// Waits until an accepted object is stored, and returns it. Panics if it is ever missing.
-async fn read_when_stored(client: &Client, path: &str) -> Value {
-    let read = eventually(
-        TIMEOUT,
-        || client.get(path),
-        |response| response.status != 202,
-    );
-    read.await.expect(200).body
-}
-
-/// Waits until the object has this revision, and returns it.
-async fn read_revision(client: &Client, path: &str, rev: &Value) -> Value {
-    let read = || client.get(path);
-    let has_rev = |response: &Response| response.body["rev"] == *rev;
-    eventually(TIMEOUT, read, has_rev).await.expect(200).body
-}
-
-/// Waits until the object is deleted.
-async fn wait_until_deleted(client: &Client, path: &str) {
-    let gone = eventually(
-        TIMEOUT,
-        || client.get(path),
-        |response| response.status == 410,
-    );
-    gone.await.problem(410, "gone");
+    let message = client.create_message(chat, content).await;
+    client.read_when_stored(&message).await;
+    message
 }
 
 async fn count(client: &Client, parent: &str, field: &str) -> u64 {
@@ -142,17 +103,9 @@ async fn count(client: &Client, parent: &str, field: &str) -> u64 {
     parent.body[field].as_u64().expect("a count is a number")
 }
 
-/// Waits until the index contains the message as it is now. Returns the status of the message.
-async fn wait_until_searchable(client: &Client, message: &str) -> Value {
-    let status = format!("{message}/status");
-    let read = || client.get(&status);
-    let found = eventually(TIMEOUT, read, |status| status.body["searchable"] == true);
-    found.await.expect(200).body
-}
-
 /// The numbers of the messages that a search finds, in the order of the search.
 async fn found_numbers(client: &Client, place: &str, query: &[(&str, &str)]) -> Vec<u64> {
-    numbers(&search_messages(client, place, query).await.body["messages"])
+    search_messages(client, place, query).await.numbers()
 }
 
 async fn search_messages(client: &Client, place: &str, query: &[(&str, &str)]) -> Response {
@@ -162,13 +115,6 @@ async fn search_messages(client: &Client, place: &str, query: &[(&str, &str)]) -
         .collect();
     let path = format!("{place}/messages/search?{}", query.join("&"));
     client.read(&path).await.expect(200)
-}
-
-fn numbers(list: &Value) -> Vec<u64> {
-    let list = list.as_array().expect("this is a list");
-    list.iter()
-        .map(|one| one["number"].as_u64().expect("every object has a number"))
-        .collect()
 }
 
 async fn send_with_key(

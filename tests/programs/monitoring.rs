@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use testkit::dashboards::{dashboards, files, list, metrics_in, queries, read, rules, text};
-use testkit::kubernetes::repository;
+use testkit::repository::repository;
 
 const CHAT_METRICS: &str = "crates/telemetry/src/metrics";
 const OPERATOR_METRICS: [&str; 2] = ["operator/src/metrics.rs", "operator/src/gauges.rs"];

@@ -6,8 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use testkit::client::{Client, Response};
-use testkit::eventually::eventually;
+use testkit::client::Client;
 use testkit::metrics::wait_until_idle;
 use testkit::program::Program;
 use testkit::url::encoded;
@@ -33,12 +32,8 @@ async fn naughty_strings_are_stored_unchanged_and_found() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let client = Client::new(&program.addresses).await;
-    let application = client.post("/api/v1/applications", json!({ "name": "naughty" }));
-    let application = application.await.expect(201).location();
-    let chat = client
-        .post(&format!("{application}/chats"), json!({}))
-        .await;
-    let chat = chat.expect(201).location();
+    let application = client.create_application().await;
+    let chat = client.create_chat_in(&application).await;
 
     let written: Vec<Option<u64>> = stream::iter(&list)
         .map(|naughty| write_everywhere(&client, &application, &chat, &naughty.text))
@@ -121,41 +116,41 @@ async fn write_everywhere(
         client
             .post(&messages, body)
             .await
-            .expect_invalid_fields(&["author"]);
+            .expect_invalid(&["author"]);
         client
             .post(&chats, json!({ "name": text }))
             .await
-            .expect_invalid_fields(&["name"]);
+            .expect_invalid(&["name"]);
     }
     if is_blank(text) {
         client
             .post(&messages, json!({ "content": text }))
             .await
-            .expect_invalid_fields(&["content"]);
+            .expect_invalid(&["content"]);
     }
     if !is_metadata {
         let body = json!({ "content": "x", "metadata": metadata });
         client
             .post(&messages, body)
             .await
-            .expect_invalid_fields(&["metadata"]);
+            .expect_invalid(&["metadata"]);
     }
     let (name, metadata) = (is_name.then_some(text), is_metadata.then_some(&metadata));
     if let Some(name) = name {
         let body = json!({ "name": name, "metadata": metadata });
         let created = client.post(&chats, body).await.expect(201);
-        let shown = read_when_stored(client, &created.location()).await.body;
+        let shown = client.read_when_stored(&created.location()).await;
         assert_eq!(shown["name"], name);
         assert_eq!(shown["metadata"], json!(metadata));
     }
     let body = json!({ "content": text, "author": name, "metadata": metadata });
     let created = client.post(&messages, body).await;
     if !is_content {
-        created.expect_invalid_fields(&["content"]);
+        created.expect_invalid(&["content"]);
         return None;
     }
     let created = created.expect(201);
-    let shown = read_when_stored(client, &created.location()).await.body;
+    let shown = client.read_when_stored(&created.location()).await;
     assert_eq!(shown["content"], text);
     assert_eq!(shown["author"], json!(name));
     assert_eq!(shown["metadata"], json!(metadata));
@@ -165,21 +160,12 @@ async fn write_everywhere(
 async fn rename_application(client: &Client, application: &str, text: &str) {
     let renamed = client.patch(application, json!({ "name": text })).await;
     if !is_name(text) {
-        renamed.expect_invalid_fields(&["name"]);
+        renamed.expect_invalid(&["name"]);
         return;
     }
     assert_eq!(renamed.expect(200).body["name"], text);
     let shown = client.get(application).await.expect(200);
     assert_eq!(shown.body["name"], text);
-}
-
-async fn read_when_stored(client: &Client, path: &str) -> Response {
-    let read = eventually(
-        TIMEOUT,
-        || client.get(path),
-        |response| response.status != 202,
-    );
-    read.await.expect(200)
 }
 
 /// Searches for the message by its own text. If it is not found, returns a description of the failure.
@@ -191,21 +177,16 @@ pub(crate) async fn search_failure(
 ) -> Option<String> {
     let NaughtyString { kind, text } = naughty;
     let query: String = text.chars().take(QUERY_CHARACTERS).collect();
-    let mut next = Some(format!(
-        "{chat}/messages/search?query={}&sort=number&per_page=100",
-        encoded(&query)
-    ));
+    let words = encoded(&query);
+    let search = format!("{chat}/messages/search?query={words}&sort=number&per_page=100");
     let mut found = Vec::new();
-    while let Some(path) = next {
-        let page = client.read(&path).await.expect(200);
-        for hit in page.body["messages"].as_array().expect("a search has hits") {
-            check_highlight(hit);
-            found.push(hit["number"].as_u64());
-        }
-        next = page.next_link();
+    for page in client.pages(&search).await {
+        let hits = page.body["messages"].as_array().expect("a search has hits");
+        hits.iter().for_each(check_highlight);
+        found.extend(page.numbers());
     }
     let has_words = kind == "emoji" || query.chars().any(char::is_alphanumeric);
-    let is_lost = has_words && !found.contains(&Some(number));
+    let is_lost = has_words && !found.contains(&number);
     is_lost.then(|| format!("{kind} {text:?}: {query:?} finds only {found:?}"))
 }
 
@@ -255,12 +236,7 @@ async fn invalid_text_and_json_is_refused_and_nothing_is_stored() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let client = Client::new(&program.addresses).await;
-    let application = client.post("/api/v1/applications", json!({ "name": "bytes" }));
-    let application = application.await.expect(201).location();
-    let chat = client
-        .post(&format!("{application}/chats"), json!({}))
-        .await;
-    let messages = format!("{}/messages", chat.expect(201).location());
+    let messages = format!("{}/messages", client.create_chat().await);
     let bodies: [&[u8]; 18] = [
         br#"{"content":"\ud800"}"#,
         br#"{"content":"\udfff tail"}"#,
@@ -291,7 +267,7 @@ async fn invalid_text_and_json_is_refused_and_nothing_is_stored() {
     let call = client
         .call(Method::POST, &messages)
         .raw("application/json", deep);
-    call.send().await.problem(400, "malformed-body");
+    call.send().await.expect_problem(400, "malformed-body");
     let list = client.get(&messages).await.expect(200);
     assert_eq!(list.body["data"], json!([]));
     program.stop().await;

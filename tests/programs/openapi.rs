@@ -2,12 +2,12 @@
 //! use data from earlier responses. No response may be a server error or deviate from the document, and every request
 //! that the document allows must be accepted. `openapi.py` lists the rules that the document cannot express.
 
-use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
+use testkit::process::run;
 use testkit::program::{ADMIN_KEY, Program};
+use testkit::repository::repository;
 use testkit::seed::Seed;
 use testkit::skip::{require_programs, require_success};
-use tokio::task::spawn_blocking;
 
 #[tokio::test]
 async fn responses_to_generated_requests_match_the_openapi_document() {
@@ -32,37 +32,21 @@ pub(crate) async fn run_schemathesis(seed: Seed, limit: &str) -> String {
         .arg(format!("{}/openapi.json", program.addresses.apis[0]))
         .env(
             "SCHEMATHESIS_HOOKS",
-            repository().join("tests/programs/openapi.py"),
+            repository("tests/programs/openapi.py"),
         )
         .current_dir(&dir);
     let ran = run(command).await;
-    let out = String::from_utf8_lossy(&ran.stdout);
-    let log = program.log();
-    assert!(
-        ran.status.success(),
-        "{out}\n{}\n{log}",
-        String::from_utf8_lossy(&ran.stderr)
-    );
+    let (out, log) = (ran.stdout, program.log());
+    assert_eq!(ran.code, Some(0), "{out}\n{}\n{log}", ran.stderr);
     program.stop().await;
     let summary = out.split("= SUMMARY =").nth(1);
     summary.unwrap_or_default().to_owned()
 }
 
 fn schemathesis(arguments: &[&str]) -> Command {
-    let mut command = Command::new(repository().join("tests/scripts/schemathesis"));
+    let mut command = Command::new(repository("tests/scripts/schemathesis"));
     command.args(arguments);
     command
-}
-
-fn repository() -> &'static Path {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    here.parent().expect("tests/ is in the repository")
-}
-
-async fn run(mut command: Command) -> Output {
-    let ran = spawn_blocking(move || command.output()).await;
-    ran.expect("running a program does not panic")
-        .expect("the program can be started")
 }
 
 /// The duration of the long run.

@@ -1,20 +1,22 @@
 //! Clean stops and restarts, a deleted index, and a backup under load of `chat-standalone`. No message is lost, no number
 //! is skipped or reused, and only one process can use the data directory at a time.
 
+use crate::standalone::backup::back_up;
 use crate::under_load::{Size, StandaloneUnderLoad, judge};
 use futures::{StreamExt, stream};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::process::Output;
+use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 use testkit::checker::{Invocation, Operation, OperationResult, Scope};
 use testkit::client::Client;
 use testkit::eventually::eventually;
 use testkit::load::path_of;
 use testkit::metrics::wait_until_idle;
+use testkit::process::run;
 use testkit::program::{Program, command};
+use testkit::response::Response;
 use testkit::seed::Seed;
-use tokio::task::spawn_blocking;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -49,22 +51,14 @@ async fn a_second_process_is_refused_and_does_not_disturb_the_first() {
     let data = dir.path().join("data");
     let program = Program::start(&data).await;
     let client = Client::new(&program.addresses).await;
-    let second = command(&data, &[]);
-    let refused = run(second).await;
-    assert_eq!(refused.status.code(), Some(1));
-    assert_eq!(String::from_utf8_lossy(&refused.stdout), "");
-    let error = String::from_utf8_lossy(&refused.stderr);
-    for word in [
-        data.to_str().unwrap(),
-        "in use by another chat-standalone",
-        "--data-dir",
-    ] {
-        assert!(error.contains(word), "{word} is not in {error}");
-    }
-    client
-        .post("/apps", json!({ "name": "still here" }))
+    let in_use = "is in use by another chat-standalone";
+    let refused = run(command(&data, &[]))
         .await
-        .expect(201);
+        .expect(1)
+        .expect_error(&format!("the data directory {} {in_use}", data.display()))
+        .expect_error("--data-dir");
+    assert_eq!(refused.stdout, "");
+    client.create_chat().await;
     // The operating system releases the lock when the process ends, even if it is killed.
     drop(program);
     Program::start(&data).await.stop().await;
@@ -77,12 +71,7 @@ async fn a_deleted_index_is_rebuilt_while_requests_are_served() {
     let data = dir.path().join("data");
     let program = Program::start(&data).await;
     let client = Client::new(&program.addresses).await;
-    let application = client.post("/apps", json!({ "name": "indexed" })).await;
-    let application = application.expect(201).location();
-    let chat = client
-        .post(&format!("{application}/chats"), json!({}))
-        .await;
-    let messages = format!("{}/messages", chat.expect(201).location());
+    let messages = format!("{}/messages", client.create_chat().await);
     stream::iter(1..=MESSAGES)
         .for_each_concurrent(16, async |number| {
             let body = json!({ "content": format!("needle {number}") });
@@ -102,10 +91,8 @@ async fn a_deleted_index_is_rebuilt_while_requests_are_served() {
         .await;
     assert_eq!(created.expect(201).number(), MESSAGES + 1);
     let search = format!("{messages}/search?query=needle");
-    let all = |response: &testkit::client::Response| response.body["total"] == MESSAGES + 1;
-    eventually(TIMEOUT, || client.get(&search), all)
-        .await
-        .expect(200);
+    let all = |response: &Response| response.body["total"] == MESSAGES + 1;
+    client.get_until(&search, all).await.expect(200);
     let logged_twice = |log: &String| log.matches("the index equals the store").count() == 2;
     eventually(TIMEOUT, async || program.log(), logged_twice).await;
     program.stop().await;
@@ -125,10 +112,10 @@ async fn a_backup_made_under_load_contains_every_accepted_message_and_reuses_no_
     under_load.wait_for_creates(1_000).await;
     let before = under_load.writers.load.history();
     let file = dir.path().join("copy.db");
-    let mut backup = command(&data, &[]);
-    backup.arg("backup").arg(&file);
-    let made = run(backup).await;
-    assert!(made.status.success(), "{made:?}");
+    let hint = back_up(&data, &file).await.expect(0).stdout;
+    let is_helpful = hint.contains("chat.db") && hint.contains("--data-dir");
+    assert!(is_helpful, "{hint}");
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     under_load.writers.load.end();
     let shared_chats = under_load.writers.load.chats.clone();
     let (program, client, history) = under_load.finish().await;
@@ -160,7 +147,7 @@ async fn a_backup_made_under_load_contains_every_accepted_message_and_reuses_no_
         assert!(number > highest, "{scope}: {number} follows {highest}");
         let skipped = client.get(&path_of(&scope, Some(number - 1))).await;
         assert_eq!(
-            skipped.problem(404, "never-stored").body["cause"],
+            skipped.expect_problem(404, "never-stored").body["cause"],
             "block_lost"
         );
         if scope.chat.is_some() {
@@ -211,10 +198,4 @@ fn highest_numbers(history: &[Operation]) -> BTreeMap<Scope, u64> {
         }
     }
     highest
-}
-
-async fn run(mut command: std::process::Command) -> Output {
-    let ran = spawn_blocking(move || command.output()).await;
-    ran.expect("running a program does not panic")
-        .expect("the program can be started")
 }

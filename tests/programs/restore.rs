@@ -18,7 +18,7 @@ const SMALL_BLOCKS: [(&str, &str); 1] = [("CHAT_NUMBER_BLOCK", "8")];
 /// Returns the number of the chat, which is the same each time.
 async fn create_chat_with_key(client: &Client, chats: &str) -> u64 {
     let call = client.call(Method::POST, chats).idempotency_key("drill");
-    call.json(&json!({})).send().await.expect(201).number()
+    call.json(json!({})).send().await.expect(201).number()
 }
 
 async fn send(client: &Client, messages: &str, count: usize) -> u64 {
@@ -32,7 +32,7 @@ async fn send(client: &Client, messages: &str, count: usize) -> u64 {
 
 /// Returns once a chat or message that was accepted is stored.
 async fn wait_until_stored(client: &Client, path: &str) {
-    eventually(TIMEOUT, || client.get(path), |read| read.status == 200).await;
+    client.get_until(path, |read| read.status == 200).await;
 }
 
 /// Returns once this many messages of the chat are stored and can be found.
@@ -47,8 +47,7 @@ async fn after_a_restore_no_number_is_reused_and_queued_messages_are_stored() {
     let started = Cluster::start_with(Database::Mysql, ONE_OF_EACH, &SMALL_BLOCKS).await;
     let Some(mut cluster) = started else { return };
     let client = Client::new(&cluster.addresses()).await;
-    let created = client.post("/api/v1/applications", json!({ "name": "drill" }));
-    let application = created.await.expect(201).location();
+    let application = client.create_application().await;
     let chats = format!("{application}/chats");
     let chat = client.post(&chats, json!({})).await.expect(201).location();
     let messages = format!("{chat}/messages");

@@ -4,7 +4,7 @@
 
 use std::fs::read_to_string;
 use std::process::{Command, Output};
-use testkit::kubernetes::repository;
+use testkit::repository::repository;
 
 /// One test for each thing that can be missing, and its line in the summary.
 const TESTS: [(&str, &str); 7] = [

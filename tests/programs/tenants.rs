@@ -6,9 +6,10 @@ use futures::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
-use testkit::client::{Client, Response};
+use testkit::client::Client;
 use testkit::metrics::wait_until_idle;
 use testkit::program::Program;
+use testkit::response::Response;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 8;
@@ -85,11 +86,8 @@ async fn create_tenant(admin: &Client, index: usize) -> Tenant {
         .post("/api/v1/applications", json!({ "name": canary }))
         .await;
     let created = created.expect(201);
-    let key = created.body["api_key"]
-        .as_str()
-        .expect("a key is text")
-        .to_owned();
-    let client = admin.with_key(Some(&key));
+    let key = created.string("api_key").to_owned();
+    let client = admin.with_key(&key);
     let chats = 1 + u64::try_from(index % 3).expect("it is small");
     for _ in 0..chats {
         let body = json!({ "name": canary, "metadata": { &canary: canary } });
@@ -107,10 +105,7 @@ async fn create_tenant(admin: &Client, index: usize) -> Tenant {
         }
     }
     Tenant {
-        token: created.body["token"]
-            .as_str()
-            .expect("a token is text")
-            .to_owned(),
+        token: created.string("token").to_owned(),
         key,
         canary,
         chats,
@@ -286,7 +281,7 @@ async fn wrong_keys_get_the_same_response_as_no_key(
     for operation in within_applications(operations) {
         for victim in tenants {
             let target = Target::first_message_of(victim);
-            let anonymous = victim.client.with_key(None);
+            let anonymous = victim.client.without_key();
             let expected = attempt(&anonymous, operation, target).await;
             assert_eq!(expected.status, 401, "{operation:?}: {expected:?}");
             let wrong_secret = format!("cs_{}_{}", victim.key_id(), "A".repeat(43));
@@ -298,7 +293,7 @@ async fn wrong_keys_get_the_same_response_as_no_key(
                 &victim.token,
                 victim.key_id(),
             ] {
-                let with_wrong_key = victim.client.with_key(Some(key));
+                let with_wrong_key = victim.client.with_key(key);
                 let response = attempt(&with_wrong_key, operation, target).await;
                 assert_eq!(
                     without_unique_parts(&response),
@@ -404,22 +399,19 @@ async fn cursors_of_administrators_give_no_access(admin: &Client, tenants: &[Ten
             let Some(path) = next else { break };
             let page = admin.get(&path).await.expect(200);
             next = page.next_link();
-            let cursor = page.body["next"].as_str().expect("there are more pages");
+            let cursor = page.string("next");
             own.client
                 .get(&format!("{list}?after={cursor}"))
                 .await
-                .problem(403, "forbidden");
-            let anonymous = own.client.with_key(None);
+                .expect_problem(403, "forbidden");
+            let anonymous = own.client.without_key();
             anonymous
                 .get(&format!("{list}?after={cursor}"))
                 .await
-                .problem(401, "unauthenticated");
+                .expect_problem(401, "unauthenticated");
             for inside in ["chats", "chats/1/messages", "chats/1/gaps"] {
                 let path = format!("/api/v1/applications/{}/{inside}?after={cursor}", own.token);
-                own.client
-                    .get(&path)
-                    .await
-                    .expect_invalid_fields(&["after"]);
+                own.client.get(&path).await.expect_invalid(&["after"]);
             }
         }
     }

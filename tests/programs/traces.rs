@@ -4,10 +4,11 @@ use rand::RngExt;
 use reqwest::Method;
 use serde_json::json;
 use std::time::{Duration, Instant};
-use testkit::client::{Client, Response};
+use testkit::client::{Client, token_of};
 use testkit::cluster::{Cluster, Database, Role, Size};
 use testkit::collector::{Collector, Span};
 use testkit::eventually::eventually;
+use testkit::response::Response;
 use tokio::net::TcpListener;
 
 const ONE_OF_EACH: Size = Size {
@@ -60,16 +61,6 @@ async fn send_message(
     call.send().await.expect(201)
 }
 
-/// Creates a chat. Returns its path, and the token of its application.
-async fn create_chat(client: &Client) -> (String, String) {
-    let application = client.post("/api/v1/applications", json!({ "name": "traced" }));
-    let application = application.await.expect(201);
-    let token = application.body["token"].as_str().expect("it has a token");
-    let chats = format!("{}/chats", application.location());
-    let chat = client.post(&chats, json!({})).await.expect(201);
-    (chat.location(), token.to_owned())
-}
-
 fn find_span<'a>(spans: &'a [Span], service: &str, name: &str) -> &'a Span {
     let mut matching = spans
         .iter()
@@ -89,7 +80,7 @@ async fn a_request_and_the_batches_that_it_causes_are_one_trace() {
         return;
     };
     let client = Client::new(&cluster.addresses()).await;
-    let (chat, token) = create_chat(&client).await;
+    let chat = client.create_chat().await;
     // These requests are not traced: the first has no `traceparent`, and that of the second is not sampled.
     send_message(&client, &chat, "untraced-1", None).await;
     let untraced = CallerSpan::new().traceparent(false);
@@ -130,7 +121,13 @@ async fn a_request_and_the_batches_that_it_causes_are_one_trace() {
     assert!(spans.iter().all(|span| span.trace == caller_span.trace));
 
     let id = response.id().to_owned();
-    for text in [SECRET, KEY, &token, &id, testkit::program::ADMIN_KEY] {
+    for text in [
+        SECRET,
+        KEY,
+        token_of(&chat),
+        &id,
+        testkit::program::ADMIN_KEY,
+    ] {
         assert!(!collector.has_received(text), "{text}");
     }
     assert!(collector.has_received("POST /applications/{token}"));
@@ -148,15 +145,14 @@ async fn an_unavailable_or_silent_collector_delays_no_request() {
         return;
     };
     let client = Client::new(&cluster.addresses()).await;
-    let (chat, _) = create_chat(&client).await;
+    let chat = client.create_chat().await;
     for round in 0..MESSAGES {
         let key = format!("key-{round}");
         let traceparent = CallerSpan::new().traceparent(true);
         send_message(&client, &chat, &key, Some(&traceparent)).await;
     }
-    let last = format!("{chat}/messages/{MESSAGES}/status");
-    let found = |status: &Response| status.body["searchable"] == true;
-    eventually(TIMEOUT, || client.get(&last), found).await;
+    let last = format!("{chat}/messages/{MESSAGES}");
+    client.wait_until_searchable(&last).await;
 
     for (role, place) in [(Role::Api, of_apis), (Role::Messages, of_workers)] {
         let warning = format!("{place} does not accept traces");

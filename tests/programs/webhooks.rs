@@ -5,12 +5,13 @@ use serde_json::{Value, json};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use testkit::client::{Client, Response};
+use testkit::client::Client;
 use testkit::contract::webhook_faults;
 use testkit::eventually::eventually;
-use testkit::kubernetes::repository;
 use testkit::process::Process;
 use testkit::program::Program;
+use testkit::repository::repository;
+use testkit::response::Response;
 use testkit::skip::require_programs;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -124,11 +125,6 @@ async fn respond(
     connection.write_all(response.as_bytes()).await.ok()
 }
 
-async fn create_application(client: &Client) -> String {
-    let created = client.post("/apps", json!({ "name": "notified" })).await;
-    created.expect(201).location()
-}
-
 /// The response contains the secret.
 async fn create_webhook(client: &Client, application: &str, url: &str) -> Response {
     let webhooks = format!("{application}/webhooks");
@@ -149,9 +145,8 @@ async fn wait_for_state(
     webhook: &str,
     condition: impl Fn(&Value) -> bool,
 ) -> Value {
-    let show = || client.get(webhook);
-    let shown = eventually(TIMEOUT, show, |shown| condition(&shown.body)).await;
-    shown.expect(200).body
+    let shown = client.get_until(webhook, |shown| condition(&shown.body));
+    shown.await.expect(200).body
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -160,9 +155,8 @@ async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with(&dir.path().join("data"), &ON_LOOPBACK).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
-    let chats = format!("{application}/chats");
-    let messages = client.post(&chats, json!({})).await.expect(201).location() + "/messages";
+    let application = client.create_application().await;
+    let chat = client.create_chat_in(&application).await;
     let mut receivers = Vec::new();
     for fault in [
         Fault::Status500,
@@ -177,8 +171,7 @@ async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
         receivers.push((fault, receiver, webhook));
     }
     for n in 1..=MESSAGES {
-        let body = json!({ "content": format!("message {n}") });
-        client.post(&messages, body).await.expect(201);
+        client.create_message(&chat, &format!("message {n}")).await;
     }
     for (fault, receiver, webhook) in receivers {
         let has_all = |positions: &Vec<u64>| positions.last() == Some(&(MESSAGES + 1));
@@ -207,7 +200,7 @@ async fn a_webhook_never_reaches_the_internal_network_and_its_state_says_why() {
     let data = dir.path().join("data");
     let program = Program::start_with(&data, &ON_LOOPBACK).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
+    let application = client.create_application().await;
     let receiver = Receiver::start(Fault::Close).await;
     let not_public = "the host does not exist, or has no public address";
     let not_https = "http is not allowed to this host: use https";
@@ -253,7 +246,7 @@ async fn the_receiver_in_the_documentation_accepts_only_signed_requests() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with(&dir.path().join("data"), &ON_LOOPBACK).await;
     let client = Client::new(&program.addresses).await;
-    let application = create_application(&client).await;
+    let application = client.create_application().await;
     let url = format!("http://127.0.0.1:{port}/");
     let created = create_webhook(&client, &application, &url).await;
     let (webhook, secret) = (created.location(), created.body["secret"].as_str().unwrap());

@@ -1,8 +1,9 @@
 //! Applications, their keys and quotas.
 
-use crate::system::{ADMIN_KEY, System, eventually, start_system, with_keys};
+use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use http::Method;
 use serde_json::{Value, json};
+use testkit::client::{application_of, token_of};
 
 #[tokio::test]
 async fn an_application_is_created_shown_renamed_and_deleted() {
@@ -14,13 +15,10 @@ async fn an_application_is_created_shown_renamed_and_deleted() {
     let path = created.location();
     assert_eq!(
         path,
-        format!(
-            "/api/v1/applications/{}",
-            created.body["token"].as_str().unwrap()
-        )
+        format!("/api/v1/applications/{}", created.string("token"))
     );
     assert_eq!(created.body["name"], "Café");
-    assert!(created.body["api_key"].as_str().unwrap().starts_with("cs_"));
+    assert!(created.string("api_key").starts_with("cs_"));
 
     let shown = system.get(&path).await.expect(200);
     assert_eq!(shown.body["chats_count"], 0);
@@ -35,9 +33,7 @@ async fn an_application_is_created_shown_renamed_and_deleted() {
         "b"
     );
     let put = system
-        .call(Method::PUT, &path)
-        .json(json!({ "app": { "name": "c" } }))
-        .send()
+        .put(&path, json!({ "app": { "name": "c" } }))
         .await
         .expect(200);
     assert_eq!(put.body["name"], "c");
@@ -116,7 +112,7 @@ async fn applications_are_listed_in_pages_newest_last() {
 async fn an_application_is_served_under_both_base_paths_and_under_apps() {
     let system = start_system().await;
     let path = system.create_application().await;
-    let token = path.rsplit('/').next().unwrap();
+    let token = token_of(&path);
     let expected = system.get(&path).await.expect(200).text;
     for base in ["/applications", "/apps", "/api/v1/apps"] {
         assert_eq!(
@@ -140,16 +136,13 @@ async fn an_application_is_served_under_both_base_paths_and_under_apps() {
 async fn a_key_is_rotated_listed_and_revoked() {
     let system = System::with(with_keys()).await;
     let created = system.create_application_with_key().await;
-    let (path, first) = (
-        created.location(),
-        created.body["api_key"].as_str().unwrap().to_owned(),
-    );
+    let (path, first) = (created.location(), created.string("api_key").to_owned());
     let keys = format!("{path}/keys");
 
     system
         .call(Method::POST, &keys)
         .key(&first)
-        .header("idempotency-key", "k")
+        .idempotency_key("k")
         .send()
         .await
         .expect_invalid(&["Idempotency-Key"]);
@@ -159,7 +152,7 @@ async fn a_key_is_rotated_listed_and_revoked() {
         .send()
         .await
         .expect(201);
-    let second = rotated.body["api_key"].as_str().unwrap().to_owned();
+    let second = rotated.string("api_key").to_owned();
     assert_ne!(first, second);
     assert_eq!(rotated.body["token"], created.body["token"]);
     system
@@ -169,12 +162,7 @@ async fn a_key_is_rotated_listed_and_revoked() {
         .await
         .expect_invalid(&["keys"]);
 
-    let listed = system
-        .call(Method::GET, &keys)
-        .key(&second)
-        .send()
-        .await
-        .expect(200);
+    let listed = system.with_key(&second).get(&keys).await.expect(200);
     assert_eq!(listed.body["data"].as_array().unwrap().len(), 2);
     assert!(!listed.text.contains(&first) && !listed.text.contains(&second));
 
@@ -186,17 +174,11 @@ async fn a_key_is_rotated_listed_and_revoked() {
     };
     revoke(&second).send().await.expect(204);
     system
-        .call(Method::GET, &path)
-        .key(&first)
-        .send()
+        .with_key(&first)
+        .get(&path)
         .await
         .expect_problem(401, "unauthenticated");
-    system
-        .call(Method::GET, &path)
-        .key(&second)
-        .send()
-        .await
-        .expect(200);
+    system.with_key(&second).get(&path).await.expect(200);
     revoke(&second)
         .send()
         .await
@@ -208,12 +190,7 @@ async fn a_key_is_rotated_listed_and_revoked() {
         .await
         .expect_problem(404, "not-found");
 
-    let listed = system
-        .call(Method::GET, &keys)
-        .key(ADMIN_KEY)
-        .send()
-        .await
-        .expect(200);
+    let listed = system.with_key(ADMIN_KEY).get(&keys).await.expect(200);
     let revoked = listed.body["data"]
         .as_array()
         .unwrap()
@@ -263,13 +240,11 @@ async fn an_application_with_a_missing_or_invalid_name_is_refused() {
 async fn an_application_that_has_used_its_quota_can_still_read_edit_and_delete() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let (application, messages) = (
-        chat.split("/chats/").next().unwrap(),
-        format!("{chat}/messages"),
-    );
+    let (application, messages) = (application_of(&chat), format!("{chat}/messages"));
     let limit_when_used = async |used: Value, limits: Value| {
-        let shown = || system.get(application);
-        eventually(shown, |shown| shown.body["used"] == used).await;
+        system
+            .get_until(application, |shown| shown.body["used"] == used)
+            .await;
         let call = system.call(Method::PUT, &format!("{application}/quota"));
         let limited = call.json(limits.clone()).send().await.expect(200);
         assert_eq!(
@@ -279,7 +254,7 @@ async fn an_application_that_has_used_its_quota_can_still_read_edit_and_delete()
     };
     let send_with_key = || {
         let call = system.call(Method::POST, &messages);
-        let call = call.header("idempotency-key", "key");
+        let call = call.idempotency_key("key");
         call.json(json!({ "content": "12345" })).send()
     };
     let message = send_with_key().await.expect(201).location();
@@ -295,7 +270,7 @@ async fn an_application_that_has_used_its_quota_can_still_read_edit_and_delete()
          administrator for a larger quota"
     );
     let again = send_with_key().await.expect(201);
-    assert_eq!(again.header("idempotent-replayed"), "true");
+    assert!(again.replayed());
     let edit = |content: &str| system.patch(&message, json!({ "content": content }));
     edit("123456").await.expect(202);
 
@@ -330,7 +305,7 @@ async fn only_the_admin_key_can_set_a_quota() {
         call.key(key).json(limits).send()
     };
     let limits = json!({ "messages": 5.0, "bytes": 0 });
-    let own_key = created.body["api_key"].as_str().unwrap();
+    let own_key = created.string("api_key");
     let refused = set(own_key, limits.clone()).await;
     refused.expect_problem(403, "forbidden");
     let limited = set(ADMIN_KEY, limits).await.expect(200);

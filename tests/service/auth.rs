@@ -1,6 +1,6 @@
 //! Authentication and authorization.
 
-use crate::contract::DOCUMENT;
+use crate::operations::operations;
 use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use api::ApiSettings;
 use http::Method;
@@ -11,8 +11,8 @@ use serde_json::json;
 async fn create_application(system: &System) -> (String, String) {
     let created = system.create_application_with_key().await;
     (
-        created.body["token"].as_str().unwrap().to_owned(),
-        created.body["api_key"].as_str().unwrap().to_owned(),
+        created.string("token").to_owned(),
+        created.string("api_key").to_owned(),
     )
 }
 
@@ -20,30 +20,15 @@ async fn create_application(system: &System) -> (String, String) {
 async fn every_route_refuses_requests_without_a_valid_credential() {
     let system = System::with(with_keys()).await;
     let (token, _) = create_application(&system).await;
-    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
-        let path = template
-            .replace("{token}", &token)
-            .replace("{chat_number}", "1")
-            .replace("{message_number}", "1")
-            .replace("{key_id}", "0123456789abcdef");
-        for method in methods.as_object().unwrap().keys() {
-            let method: Method = method.to_uppercase().parse().unwrap();
-            for header in [
-                None,
-                Some("Bearer wrong"),
-                Some("Basic Zm9vOmJhcg=="),
-                Some("Bearer"),
-            ] {
-                let call = system.call(method.clone(), &path).json(json!({
-                    "application_token": token, "chat_number": 1, "content": "x",
-                }));
-                let call = match header {
-                    Some(header) => call.header("authorization", header),
-                    None => call,
-                };
-                let refused = call.send().await.expect_problem(401, "unauthenticated");
-                assert!(refused.header("www-authenticate").starts_with("Bearer"));
-            }
+    let body = json!({ "application_token": token, "chat_number": 1, "content": "x" });
+    for operation in operations() {
+        let call = || system.call(operation.method.clone(), &operation.path(&token));
+        let invalid = ["Bearer wrong", "Basic Zm9vOmJhcg==", "Bearer"];
+        let invalid = invalid.map(|header| call().header("authorization", header));
+        for call in invalid.into_iter().chain([call()]) {
+            let refused = call.json(&body).send().await;
+            assert!(refused.header("www-authenticate").starts_with("Bearer"));
+            refused.expect_problem(401, "unauthenticated");
         }
     }
 }
@@ -79,9 +64,8 @@ async fn an_application_accepts_its_own_key_and_the_admin_key() {
     let (token, key) = create_application(&system).await;
     for key in [key.as_str(), ADMIN_KEY] {
         system
-            .call(Method::GET, &format!("/applications/{token}"))
-            .key(key)
-            .send()
+            .with_key(key)
+            .get(&format!("/applications/{token}"))
             .await
             .expect(200);
         let body = json!({ "application_token": token, "chat_number": 9, "content": "x" });

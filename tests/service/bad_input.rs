@@ -1,15 +1,13 @@
 //! Malformed and invalid requests, and unusual ones that can mean only one thing.
 
-use crate::contract::DOCUMENT;
+use crate::operations::operations;
 use crate::system::{System, start_system};
 use http::Method;
 use serde_json::json;
+use testkit::client::{application_of, token_of};
+use testkit::response::Response;
 
-async fn post_raw(
-    system: &System,
-    media: &str,
-    body: impl Into<Vec<u8>>,
-) -> crate::system::Response {
+async fn post_raw(system: &System, media: &str, body: impl Into<Vec<u8>>) -> Response {
     system
         .call(Method::POST, "/api/v1/applications")
         .raw(media, body)
@@ -31,10 +29,7 @@ async fn a_malformed_body_is_refused_with_the_position_of_the_error() {
         let refused = post_raw(&system, "application/json", body)
             .await
             .expect_problem(400, "malformed-body");
-        assert!(
-            refused.body["detail"].as_str().unwrap().contains(position),
-            "{refused:?}"
-        );
+        assert!(refused.string("detail").contains(position), "{refused:?}");
     }
     post_raw(&system, "application/json", "[".repeat(100_000))
         .await
@@ -67,10 +62,7 @@ async fn other_media_types_are_refused_with_a_hint_to_send_json() {
             .await
             .expect_problem(415, "unsupported-media-type");
         assert!(
-            refused.body["detail"]
-                .as_str()
-                .unwrap()
-                .contains("application/json"),
+            refused.string("detail").contains("application/json"),
             "{refused:?}"
         );
     }
@@ -119,7 +111,7 @@ async fn a_head_that_is_too_large_is_refused_and_its_largest_part_named() {
     };
     get(32_000).await.expect(200);
     let refused = get(33_000).await.expect_problem(431, "head-too-large");
-    let detail = refused.body["detail"].as_str().unwrap();
+    let detail = refused.string("detail");
     assert!(detail.contains("of which cookie takes 33006"), "{detail}");
 }
 
@@ -251,7 +243,7 @@ async fn the_error_of_a_number_says_what_is_wrong_with_it() {
 async fn unknown_and_repeated_parameters_are_refused() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let application = chat.strip_suffix("/chats/1").unwrap();
+    let application = application_of(&chat);
     system
         .get(&format!("{application}/chats?limit=1&limit=2&offset=3"))
         .await
@@ -275,24 +267,12 @@ async fn unknown_and_repeated_parameters_are_refused() {
 async fn every_route_that_changes_something_refuses_an_unknown_field() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
-        let path = template
-            .replace("{token}", chat.split('/').nth(4).unwrap())
-            .replace("{chat_number}", "1")
-            .replace("{message_number}", "1");
-        for method in methods
-            .as_object()
-            .unwrap()
-            .keys()
-            .filter(|method| *method != "get")
-        {
-            let call = system.call(method.to_uppercase().parse().unwrap(), &path);
-            let refused = call.json(json!({ "colour": "red" })).send().await;
-            let errors = refused.body["errors"].as_array();
-            let is_named =
-                errors.is_some_and(|errors| errors.iter().any(|error| error["field"] == "colour"));
-            assert!(is_named, "{method} {template}: {refused:?}");
-        }
+    for operation in operations().filter(|operation| operation.method != Method::GET) {
+        let call = system.call(operation.method.clone(), &operation.path(token_of(&chat)));
+        let refused = call.json(json!({ "colour": "red" })).send().await;
+        let mut errors = refused.body["errors"].as_array().into_iter().flatten();
+        let is_named = errors.any(|error| error["field"] == "colour");
+        assert!(is_named, "{}: {refused:?}", operation.route());
     }
 }
 

@@ -1,8 +1,9 @@
 //! Chats and gaps.
 
-use crate::system::{eventually, start_system};
+use crate::system::start_system;
 use http::Method;
 use serde_json::json;
+use testkit::client::token_of;
 
 #[tokio::test]
 async fn a_chat_is_accepted_shown_edited_and_deleted() {
@@ -34,7 +35,8 @@ async fn a_chat_is_accepted_shown_edited_and_deleted() {
         .expect(202);
     assert_eq!(edited.location(), path);
     assert_eq!(edited.body["id"], created.body["id"]);
-    let shown = eventually(|| system.get(&path), |shown| shown.body["name"].is_null())
+    let shown = system
+        .get_until(&path, |shown| shown.body["name"].is_null())
         .await
         .expect(200);
     assert_eq!(
@@ -44,14 +46,13 @@ async fn a_chat_is_accepted_shown_edited_and_deleted() {
     );
     assert_eq!(shown.body["rev"], edited.body["rev"]);
     system
-        .call(Method::PUT, &path)
-        .json(json!({ "metadata": null }))
-        .send()
+        .put(&path, json!({ "metadata": null }))
         .await
         .expect(202);
 
     system.delete(&path).await.expect(202);
-    eventually(|| system.get(&path), |shown| shown.status == 410)
+    system
+        .get_until(&path, |shown| shown.status == 410)
         .await
         .expect_problem(410, "gone");
     for gone in [
@@ -189,7 +190,7 @@ async fn an_administrator_lists_chats_of_all_applications() {
     let mut expected = Vec::new();
     for _ in 0..3 {
         let chat = system.create_chat().await;
-        expected.push(chat.split('/').nth(4).unwrap().to_owned());
+        expected.push(token_of(&chat).to_owned());
     }
     expected.sort();
     let mut tokens = Vec::new();

@@ -1,8 +1,10 @@
 //! `Prefer: wait` on writes, and conditional requests.
 
-use crate::system::{Response, System, start_system};
+use crate::system::{System, start_system};
 use http::Method;
 use serde_json::{Value, json};
+use testkit::client::application_of;
+use testkit::response::Response;
 
 async fn send_if(system: &System, method: Method, path: &str, etag: &str, body: Value) -> Response {
     let call = system.call(method, path).header("if-match", etag);
@@ -19,7 +21,7 @@ async fn a_write_that_waits_returns_its_result() {
     let system = start_system().await;
     let application = system.create_application().await;
     let send = async |method, path: &str, body: Value| {
-        let call = system.call(method, path).header("prefer", "wait=10");
+        let call = system.call(method, path).wait(10);
         let response = call.json(body).send().await;
         assert_eq!(response.header("preference-applied"), "wait=10");
         response
@@ -130,7 +132,7 @@ async fn after_a_412_an_edit_needs_the_new_etag_and_a_new_idempotency_key() {
         let call = system
             .call(Method::PATCH, &message)
             .header("if-match", etag);
-        let call = call.header("idempotency-key", key);
+        let call = call.idempotency_key(key);
         call.json(json!({ "content": "c" })).send().await
     };
     for (etag, status, advice) in [
@@ -138,7 +140,7 @@ async fn after_a_412_an_edit_needs_the_new_etag_and_a_new_idempotency_key() {
         (&new, 422, "another body or If-Match; use a new key"),
     ] {
         let refused = edit(etag, "first").await.expect(status);
-        let detail = refused.body["detail"].as_str().unwrap();
+        let detail = refused.string("detail");
         assert!(detail.contains(advice), "{detail}");
     }
     edit(&new, "second").await.expect(200);
@@ -171,7 +173,7 @@ async fn a_condition_that_is_not_checked_is_refused() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let message = system.create_message(&chat, "a").await;
-    let application = chat.strip_suffix("/chats/1").unwrap();
+    let application = application_of(&chat);
     for (path, header, name) in [
         (message.as_str(), "if-none-match", "If-None-Match"),
         (chat.as_str(), "if-none-match", "If-None-Match"),

@@ -1,23 +1,12 @@
 //! The OpenAPI document itself.
 
-use crate::contract::{self, DOCUMENT};
-use crate::system::{Response, start_system};
-use http::Method;
+use crate::operations::{DOCUMENT, operations};
+use crate::system::start_system;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use testkit::contract::Schema;
 
-const METHODS: [&str; 5] = ["get", "post", "put", "patch", "delete"];
-
-fn operations() -> impl Iterator<Item = (&'static str, &'static str, &'static Value)> {
-    DOCUMENT["paths"]
-        .as_object()
-        .unwrap()
-        .iter()
-        .flat_map(|(path, methods)| {
-            let methods = methods.as_object().unwrap().iter();
-            methods.map(move |(method, operation)| (path.as_str(), method.as_str(), operation))
-        })
-}
+const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 
 fn visit_objects(value: &Value, visit: &mut impl FnMut(&serde_json::Map<String, Value>)) {
     match value {
@@ -42,9 +31,7 @@ async fn the_document_is_served_and_is_openapi_3_1() {
 
 #[test]
 fn the_document_describes_all_routes() {
-    let described: BTreeSet<String> = operations()
-        .map(|(path, method, _)| format!("{} {path}", method.to_uppercase()))
-        .collect();
+    let described: BTreeSet<String> = operations().map(|operation| operation.route()).collect();
     let expected: BTreeSet<String> = [
         "POST /api/v1/applications",
         "GET /api/v1/applications",
@@ -96,32 +83,26 @@ fn the_document_describes_all_routes() {
 #[test]
 fn operation_ids_are_unique_and_every_path_parameter_is_described() {
     let mut ids = BTreeSet::new();
-    for (path, method, operation) in operations() {
-        assert!(METHODS.contains(&method), "{method}");
-        assert!(
-            ids.insert(operation["operationId"].as_str().unwrap()),
-            "{operation}"
-        );
-        let parameters = operation["parameters"].as_array().unwrap();
-        let in_path = parameters
-            .iter()
-            .filter(|parameter| parameter["in"] == "path")
-            .count();
-        assert_eq!(in_path, path.matches('{').count(), "{method} {path}");
-        assert!(operation["summary"].is_string(), "{method} {path}");
+    for operation in operations() {
+        let (route, description) = (operation.route(), operation.description);
+        assert!(METHODS.contains(&operation.method.as_str()), "{route}");
+        let id = description["operationId"].as_str().unwrap();
+        assert!(ids.insert(id), "{route}");
+        let parameters = description["parameters"].as_array().unwrap().iter();
+        let in_path = parameters.filter(|parameter| parameter["in"] == "path");
+        assert_eq!(in_path.count(), route.matches('{').count(), "{route}");
+        assert!(description["summary"].is_string(), "{route}");
     }
 }
 
 #[test]
 fn every_operation_describes_its_error_responses() {
-    for (path, method, operation) in operations() {
-        let responses = operation["responses"].as_object().unwrap();
+    for operation in operations() {
         for status in ["400", "401", "403", "429", "500", "503", "504"] {
-            let media = &responses[status]["content"]["application/problem+json"];
-            assert_eq!(
-                media["schema"]["$ref"], "#/components/schemas/Problem",
-                "{method} {path} {status}"
-            );
+            let content = &operation.description["responses"][status]["content"];
+            let schema = &content["application/problem+json"]["schema"]["$ref"];
+            let route = operation.route();
+            assert_eq!(schema, "#/components/schemas/Problem", "{route} {status}");
         }
     }
 }
@@ -129,11 +110,12 @@ fn every_operation_describes_its_error_responses() {
 #[test]
 fn only_responses_with_a_chat_or_message_have_an_etag() {
     let with_etag: BTreeSet<&str> = operations()
-        .filter(|(_, _, operation)| {
+        .map(|operation| operation.description)
+        .filter(|operation| {
             let mut responses = operation["responses"].as_object().unwrap().values();
             responses.any(|response| response["headers"].get("ETag").is_some())
         })
-        .map(|(_, _, operation)| operation["operationId"].as_str().unwrap())
+        .map(|operation| operation["operationId"].as_str().unwrap())
         .collect();
     let expected = [
         "create_addressed_message",
@@ -214,7 +196,7 @@ fn the_alternatives_of_every_union_can_be_told_apart() {
 fn every_body_has_an_example_and_every_example_matches_its_schema() {
     for (name, schema) in DOCUMENT["components"]["schemas"].as_object().unwrap() {
         match schema["examples"].get(0) {
-            Some(example) => contract::validate(schema, example),
+            Some(example) => assert_eq!(Schema::new(&DOCUMENT, schema).faults(example), [""; 0]),
             None => assert!(!name.ends_with("Body"), "{name} has no example"),
         }
     }
@@ -241,34 +223,4 @@ async fn swagger_ui_loads_nothing_from_other_servers() {
         .get("/docs/nothing.js")
         .await
         .expect_problem(404, "not-found");
-}
-
-/// All other tests rely on this check.
-#[tokio::test]
-async fn the_check_detects_responses_that_deviate_from_the_document() {
-    let system = start_system().await;
-    let path = system.create_application().await;
-    let check = async |corrupt: &dyn Fn(&mut Response)| {
-        let mut response = system.get(&path).await;
-        corrupt(&mut response);
-        let check = || contract::check(&Method::GET, &path, &response);
-        std::panic::catch_unwind(std::panic::AssertUnwindSafe(check)).is_ok()
-    };
-    let value = |text: &'static str| http::HeaderValue::from_static(text);
-    assert!(check(&|_| {}).await);
-    assert!(!check(&|response| response.status = 206).await);
-    assert!(!check(&|response| response.status = 404).await);
-    assert!(!check(&|response| response.body["extra"] = json!(1)).await);
-    assert!(!check(&|response| response.body["name"] = json!(null)).await);
-    assert!(!check(&|response| response.body["created_at"] = json!("today")).await);
-    assert!(
-        !check(&|response| drop(response.body.as_object_mut().unwrap().remove("chats_count")))
-            .await
-    );
-    assert!(!check(&|response| drop(response.headers.insert("x-more", value("1")))).await);
-    assert!(
-        !check(&|response| drop(response.headers.insert("content-type", value("text/plain"))))
-            .await
-    );
-    assert!(!check(&|response| drop(response.headers.remove("x-request-id"))).await);
 }

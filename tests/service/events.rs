@@ -1,17 +1,24 @@
 //! Following the changes of an application: pages, and streams of server-sent events.
 
-use crate::contract::validate;
-use crate::system::{Response, System, skip, start_system, with_keys, without_keys};
+use crate::operations::DOCUMENT;
+use crate::system::{
+    ADMIN_KEY, System, TIMEOUT, advance_clock, start_system, with_keys, without_keys,
+};
 use api::ApiSettings;
 use axum::body::{Body, BodyDataStream};
 use futures::StreamExt;
 use http::{Method, Request};
 use serde_json::{Value, json};
+use std::sync::LazyLock;
 use std::time::Duration;
+use testkit::client::application_of;
+use testkit::contract::Schema;
+use testkit::response::Response;
 use tokio::time::{Instant, timeout};
 use tower::ServiceExt;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+static EVENT: LazyLock<Schema> =
+    LazyLock::new(|| Schema::new(&DOCUMENT, &DOCUMENT["components"]["schemas"]["StreamEvent"]));
 
 /// An open stream of events.
 pub(crate) struct EventStream {
@@ -61,10 +68,7 @@ impl EventStream {
         if !id.is_empty() {
             event["id"] = id.as_str().into();
         }
-        validate(
-            &json!({ "$ref": "#/components/schemas/StreamEvent" }),
-            &event,
-        );
+        assert_eq!(EVENT.faults(&event), [""; 0], "{event}");
         Some(fields)
     }
 }
@@ -77,10 +81,6 @@ fn events(page: &Response) -> Vec<(&str, &Value)> {
         .collect()
 }
 
-fn next_of(page: &Response) -> &str {
-    page.body["next"].as_str().unwrap()
-}
-
 /// All events after this id, and the id to continue with. A page contains what this process has read already, but it is
 /// empty only if there is nothing more.
 async fn all_events(system: &System, path: &str, after: &str) -> (Vec<(String, Value)>, String) {
@@ -91,7 +91,7 @@ async fn all_events(system: &System, path: &str, after: &str) -> (Vec<(String, V
             .await
             .expect(200);
         assert_eq!(page.body["reset"], false);
-        next = next_of(&page).to_owned();
+        next = page.string("next").to_owned();
         let found = events(&page);
         if found.is_empty() {
             return (all, next);
@@ -109,13 +109,12 @@ async fn pages_contain_each_change_once_as_the_objects_are_now() {
     let start = system.get(&events_path).await.expect(200);
     assert_eq!(events(&start), []);
 
-    let chats = format!("{application}/chats");
-    let chat = system.post(&chats, json!({})).await.expect(201).location();
+    let chat = system.create_chat_in(&application).await;
     let (kept, deleted) = (
         system.create_message(&chat, "first").await,
         system.create_message(&chat, "second").await,
     );
-    let (created, next) = all_events(&system, &events_path, next_of(&start)).await;
+    let (created, next) = all_events(&system, &events_path, start.string("next")).await;
     let (shown_chat, shown) = (system.get(&chat).await, system.get(&kept).await);
     let names: Vec<&str> = created.iter().map(|event| event.0.as_str()).collect();
     assert_eq!(
@@ -146,10 +145,10 @@ async fn pages_contain_each_change_once_as_the_objects_are_now() {
 async fn a_waiting_poll_is_answered_by_the_next_event() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let path = format!("{}/events", chat.split("/chats/").next().unwrap());
+    let path = format!("{}/events", application_of(&chat));
     let start = system.get(&path).await.expect(200);
-    let path = format!("{path}?after={}", next_of(&start));
-    let poll = system.call(Method::GET, &path).header("prefer", "wait=10");
+    let path = format!("{path}?after={}", start.string("next"));
+    let poll = system.call(Method::GET, &path).wait(10);
     let started = Instant::now();
     let (page, _) = tokio::join!(poll.send(), system.create_message(&chat, "text"));
     let page = page.expect(200);
@@ -176,7 +175,7 @@ async fn a_client_that_prefers_a_page_to_a_stream_gets_a_page() {
 async fn a_stream_sends_a_position_first_and_then_each_change() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let path = format!("{}/events", chat.split("/chats/").next().unwrap());
+    let path = format!("{}/events", application_of(&chat));
     let mut stream = EventStream::open(&system, &path, "", "").await;
     let [start, name, data] = stream.next().await.unwrap();
     assert_eq!((name.as_str(), data.as_str()), ("position", "{}"));
@@ -204,7 +203,7 @@ async fn a_stream_sends_a_position_first_and_then_each_change() {
 async fn an_id_of_another_log_resets_and_a_text_that_is_no_id_is_refused() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let path = format!("{}/events", chat.split("/chats/").next().unwrap());
+    let path = format!("{}/events", application_of(&chat));
     let foreign = "7-0123abcd";
     let page = system
         .get(&format!("{path}?after={foreign}"))
@@ -213,7 +212,7 @@ async fn an_id_of_another_log_resets_and_a_text_that_is_no_id_is_refused() {
     assert_eq!((events(&page), &page.body["reset"]), (vec![], &true.into()));
     let mut stream = EventStream::open(&system, &path, "", foreign).await;
     stream.next().await.unwrap();
-    let reset = [next_of(&page), "reset", "{}"].map(str::to_owned);
+    let reset = [page.string("next"), "reset", "{}"].map(str::to_owned);
     assert_eq!(stream.next().await.unwrap(), reset);
 
     for invalid in ["7", "x", "7-0123ABCD"] {
@@ -242,12 +241,12 @@ async fn streams_are_limited_and_a_poll_that_does_not_wait_needs_no_place() {
     };
     refused().send().await.expect_problem(503, "busy");
     let page = system.get(&path).await.expect(200);
-    let after = format!("{path}?after={}", next_of(&page));
-    let poll = system.call(Method::GET, &after).header("prefer", "wait=1");
+    let after = format!("{path}?after={}", page.string("next"));
+    let poll = system.call(Method::GET, &after).wait(1);
     poll.send().await.expect_problem(503, "busy");
     system.get(&after).await.expect(200);
     drop(stream);
-    let poll = system.call(Method::GET, &after).header("prefer", "wait=1");
+    let poll = system.call(Method::GET, &after).wait(1);
     poll.send().await.expect(200);
 }
 
@@ -275,26 +274,16 @@ async fn a_stream_ends_soon_after_its_key_was_revoked() {
     let system = System::with(with_keys()).await;
     let created = system.create_application_with_key().await;
     let path = created.location();
-    let key = created.body["api_key"].as_str().unwrap();
-    let write = async |method, path: String| {
-        let call = system.call(method, &path).key(crate::system::ADMIN_KEY);
-        call.json(json!({})).send().await
-    };
+    let key = created.string("api_key");
+    let admin = system.with_key(ADMIN_KEY);
     let mut stream = EventStream::open(&system, &format!("{path}/events"), key, "").await;
     stream.next().await.unwrap();
     let id = key.split('_').nth(1).unwrap();
-    let revoked = system.call(Method::DELETE, &format!("{path}/keys/{id}"));
-    revoked
-        .key(crate::system::ADMIN_KEY)
-        .send()
-        .await
-        .expect(204);
-    skip(Duration::from_secs(5)).await;
+    admin.delete(&format!("{path}/keys/{id}")).await.expect(204);
+    advance_clock(Duration::from_secs(5)).await;
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        write(Method::POST, format!("{path}/chats"))
-            .await
-            .expect(201);
+        admin.create_chat_in(&path).await;
         if stream.next().await.is_none() {
             return;
         }

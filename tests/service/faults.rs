@@ -1,13 +1,12 @@
 //! Failures of the backends, as a client sees them.
 
-use crate::system::{ADMIN_KEY, Call, Response, call, eventually, skip, without_keys};
+use crate::system::{ADMIN_KEY, TIMEOUT, advance_clock, client_of, without_keys};
 use adapters::memory::limiter::MemoryLimiter;
 use adapters::memory::notifier::MemoryNotifier;
 use adapters::memory::numbers::MemoryNumbers;
 use adapters::sql::{SqlStore, open_sqlite};
 use api::ApiSettings;
 use async_trait::async_trait;
-use axum::Router;
 use http::Method;
 use model::command::{Command, CreateChat, DeleteChat, Envelope, Origin};
 use model::error::{Error, Result};
@@ -20,7 +19,10 @@ use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testkit::client::{Call, Client};
+use testkit::eventually::eventually;
 use testkit::memory_search::MemorySearch;
+use testkit::response::Response;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -74,7 +76,7 @@ impl ApplicationRecords for FailingRecords {
 }
 
 struct FailingSystem {
-    router: Router,
+    client: Client,
     ports: Ports,
     store: SqlStore,
     /// A chat that accepts messages, although it is not stored.
@@ -108,13 +110,18 @@ async fn start_failing_system(settings: ApiSettings) -> FailingSystem {
         notifier: Arc::new(MemoryNotifier::default()),
     };
     let ops = Ops::new(ports.clone());
-    let router = api::router(ops, Arc::new(MemoryLimiter::default()), settings);
-    let created = call(&router, Method::POST, "/api/v1/applications")
+    let client = client_of(api::router(
+        ops,
+        Arc::new(MemoryLimiter::default()),
+        settings,
+    ));
+    let created = client
+        .call(Method::POST, "/api/v1/applications")
         .key(ADMIN_KEY)
         .json(json!({ "name": "a" }));
     let created = created.send().await.expect(201);
     let application = created.location();
-    let token = created.body["token"].as_str().unwrap().to_owned();
+    let token = created.string("token").to_owned();
     let tenant = store.find(Token::parse(&token).unwrap()).await.unwrap();
     let app = tenant.unwrap().app;
     let chat = ChatKey {
@@ -123,7 +130,7 @@ async fn start_failing_system(settings: ApiSettings) -> FailingSystem {
     };
     numbers.mark(chat, State::Live).await;
     FailingSystem {
-        router,
+        client,
         ports,
         store,
         chat,
@@ -157,21 +164,19 @@ impl FailingSystem {
         self.store_command(Command::CreateChat(create)).await;
     }
 
-    /// The API of the same system with another queue.
-    fn router_with(&self, queue: impl Publisher + 'static) -> Router {
+    /// A client of the same system with another queue.
+    fn client_with(&self, queue: impl Publisher + 'static) -> Client {
         let ops = Ops::new(Ports {
             publisher: Arc::new(queue),
             ..self.ports.clone()
         });
-        api::router(ops, Arc::new(MemoryLimiter::default()), without_keys())
+        let limiter = Arc::new(MemoryLimiter::default());
+        client_of(api::router(ops, limiter, without_keys()))
     }
 
     async fn send_message(&self) -> Response {
         let messages = format!("{}/chats/1/messages", self.application);
-        call(&self.router, Method::POST, &messages)
-            .json(json!({ "content": "x" }))
-            .send()
-            .await
+        self.client.post(&messages, json!({ "content": "x" })).await
     }
 }
 
@@ -258,17 +263,17 @@ async fn an_unknown_outcome_contains_the_number_and_id() {
         .await
         .expect_problem(503, "outcome-unknown");
     assert_eq!(unknown.body["number"], 1);
-    assert_eq!(unknown.body["id"].as_str().unwrap().len(), 36);
+    assert_eq!(unknown.string("id").len(), 36);
     let path = format!("{}/chats/1/messages/1", system.application);
-    call(&system.router, Method::GET, &path)
-        .send()
-        .await
-        .expect(202);
+    system.client.get(&path).await.expect(202);
 
     let uid = Uid::from_digest([1; 16]);
     system.store_chat(uid).await;
     let chat = format!("{}/chats/1", system.application);
-    let edit = call(&system.router, Method::PATCH, &chat).json(json!({ "name": "a" }));
+    let edit = system
+        .client
+        .call(Method::PATCH, &chat)
+        .json(json!({ "name": "a" }));
     let unknown = edit.send().await.expect_problem(503, "outcome-unknown");
     assert_eq!(unknown.body["id"], uid.to_string());
 }
@@ -282,7 +287,7 @@ async fn a_chat_refuses_messages_after_a_deletion_whose_outcome_was_unknown() {
         uid: None,
     };
     let chat = format!("{}/chats/1", system.application);
-    let deleted = call(&system.router, Method::DELETE, &chat).send().await;
+    let deleted = system.client.call(Method::DELETE, &chat).send().await;
     deleted.expect_problem(503, "outcome-unknown");
     // The queue has accepted the command, and a worker stores it later.
     let response = system.send_message().await;
@@ -295,7 +300,8 @@ async fn a_chat_refuses_messages_after_a_deletion_whose_outcome_was_unknown() {
         if_match: None,
     };
     system.store_command(Command::DeleteChat(delete)).await;
-    eventually(|| system.send_message(), |response| response.status == 410).await;
+    let send = || system.send_message();
+    eventually(TIMEOUT, send, |response| response.status == 410).await;
 }
 
 /// A queue that does not respond until the test notifies `confirm`. With `slots`, it has only these.
@@ -388,10 +394,10 @@ async fn a_repetition_waits_a_moment_until_the_first_request_is_confirmed() {
         slots: Some(slots.clone()),
         ..SilentQueue::default()
     };
-    let router = system.router_with(queue.clone());
+    let client = system.client_with(queue.clone());
     let messages = format!("{}/chats/1/messages", system.application);
     let create = || {
-        let create = call(&router, Method::POST, &messages).header("idempotency-key", "key");
+        let create = client.call(Method::POST, &messages).idempotency_key("key");
         tokio::spawn(create.json(json!({ "content": "a" })).send())
     };
     let until_no_slot_is_free = async || {
@@ -412,7 +418,7 @@ async fn a_repetition_waits_a_moment_until_the_first_request_is_confirmed() {
     let first = first.await.unwrap().expect(201);
     let repeated = repeated.await.unwrap().expect(201);
     assert_eq!(repeated.text, first.text);
-    assert_eq!(repeated.header("idempotent-replayed"), "true");
+    assert!(repeated.replayed());
 }
 
 /// A queue without workers: it accepts every command, and the test stores it.
@@ -442,7 +448,7 @@ impl Slot for WaitingQueue {
 async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unknown() {
     let system = start_failing_system(without_keys()).await;
     let queue = WaitingQueue::default();
-    let router = system.router_with(queue.clone());
+    let client = system.client_with(queue.clone());
     let store_commands = async || {
         let commands = std::mem::take(&mut *queue.0.lock().unwrap());
         for command in commands {
@@ -457,10 +463,10 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
         while queued() == before {
             tokio::task::yield_now().await;
         }
-        skip(Duration::from_secs(10)).await;
+        advance_clock(Duration::from_secs(10)).await;
         response.await.unwrap()
     };
-    let request = |method, path: &str| call(&router, method, path).header("prefer", "wait=1");
+    let request = |method, path: &str| client.call(method, path).wait(1);
     let messages = format!("{}/chats/1/messages", system.application);
     let create = request(Method::POST, &messages).json(json!({ "content": "a" }));
     let created = send_without_workers(create).await.expect(201);
@@ -471,7 +477,7 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
     let message = created.location();
     let edit = |text: &str| {
         let edit = request(Method::PATCH, &message).header("if-match", "\"0-0\"");
-        let edit = edit.header("idempotency-key", text);
+        let edit = edit.idempotency_key(text);
         edit.json(json!({ "content": text }))
     };
     let unknown = send_without_workers(edit("b")).await;
@@ -487,7 +493,7 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
     queue.0.lock().unwrap().reverse();
     store_commands().await;
     let applied = edit("c").send().await.expect(200);
-    assert_eq!(applied.header("idempotent-replayed"), "true");
+    assert!(applied.replayed());
     assert_eq!(applied.body["content"], "c");
     let refused = edit("b").send().await;
     refused.expect_problem(412, "precondition-failed");
@@ -497,10 +503,12 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
 async fn edits_that_would_empty_a_message_do_not_keep_other_requests_from_waiting() {
     let system = start_failing_system(without_keys()).await;
     let queue = WaitingQueue::default();
-    let router = system.router_with(queue.clone());
+    let client = system.client_with(queue.clone());
     let messages = format!("{}/chats/1/messages", system.application);
     let create = async || {
-        let create = call(&router, Method::POST, &messages).json(json!({ "content": "a" }));
+        let create = client
+            .call(Method::POST, &messages)
+            .json(json!({ "content": "a" }));
         create.send().await.expect(201).location()
     };
     let stored = create().await;
@@ -512,14 +520,16 @@ async fn edits_that_would_empty_a_message_do_not_keep_other_requests_from_waitin
     system.ports.numbers.take(revs, None).await.unwrap();
     let mut edits = JoinSet::new();
     for _ in 0..150 {
-        let edit = call(&router, Method::PATCH, &stored).json(json!({ "content": null }));
+        let edit = client
+            .call(Method::PATCH, &stored)
+            .json(json!({ "content": null }));
         edits.spawn(edit.send());
     }
     let refused = edits.join_next().await.unwrap().unwrap();
     refused.expect_invalid(&["content"]);
     // It did not wait, so as many edits are waiting as may.
     let start = Instant::now();
-    let read = call(&router, Method::GET, &not_stored).header("prefer", "wait=1");
+    let read = client.call(Method::GET, &not_stored).wait(1);
     read.send().await.expect(202);
     assert!(start.elapsed() >= Duration::from_secs(1));
 }
@@ -528,53 +538,44 @@ async fn edits_that_would_empty_a_message_do_not_keep_other_requests_from_waitin
 async fn a_panic_becomes_an_internal_error_without_its_message() {
     let system = start_failing_system(without_keys()).await;
     *system.fault.lock().unwrap() = Fault::Panic;
-    let response = call(&system.router, Method::GET, &system.application)
-        .send()
+    let response = system
+        .client
+        .get(&system.application)
         .await
         .expect_problem(500, "internal");
     assert!(!response.text.contains("secret"), "{response:?}");
     *system.fault.lock().unwrap() = Fault::None;
-    call(&system.router, Method::GET, &system.application)
-        .send()
-        .await
-        .expect(200);
+    system.client.get(&system.application).await.expect(200);
 }
 
 #[tokio::test]
 async fn at_most_512_requests_run_concurrently_and_none_longer_than_15_seconds() {
     let system = start_failing_system(without_keys()).await;
     *system.fault.lock().unwrap() = Fault::Hang;
-    let send = || tokio::spawn(call(&system.router, Method::GET, &system.application).send());
+    let send = || tokio::spawn(system.client.call(Method::GET, &system.application).send());
     let hanging: Vec<_> = (1..512).map(|_| send()).collect();
-    let edit =
-        call(&system.router, Method::PATCH, &system.application).json(json!({ "name": "new" }));
+    let edit = system
+        .client
+        .call(Method::PATCH, &system.application)
+        .json(json!({ "name": "new" }));
     let hanging_edit = tokio::spawn(edit.send());
     // Further requests are refused immediately, while the others hang.
-    let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(10);
-    while call(&system.router, Method::GET, "/nowhere")
-        .send()
-        .await
-        .status
-        != 503
-    {
-        assert!(
-            tokio::time::Instant::now() < deadline,
-            "no request was refused"
-        );
-        tokio::task::yield_now().await;
-    }
-    call(&system.router, Method::GET, &system.application)
-        .send()
+    let is_refused = |response: &Response| response.status == 503;
+    system.client.get_until("/nowhere", is_refused).await;
+    system
+        .client
+        .get(&system.application)
         .await
         .expect_problem(503, "busy");
-    skip(Duration::from_secs(15)).await;
+    advance_clock(Duration::from_secs(15)).await;
     for response in hanging {
         response.await.unwrap().expect_problem(504, "timeout");
     }
     let edited = hanging_edit.await.unwrap();
     edited.expect_problem(503, "outcome-unknown");
-    call(&system.router, Method::GET, "/nowhere")
-        .send()
+    system
+        .client
+        .get("/nowhere")
         .await
         .expect_problem(404, "not-found");
 }
@@ -590,7 +591,9 @@ async fn a_panic_during_authentication_grants_no_access() {
     })
     .await;
     *system.fault.lock().unwrap() = Fault::Panic;
-    call(&system.router, Method::GET, &system.application)
+    system
+        .client
+        .call(Method::GET, &system.application)
         .key("cs_x")
         .send()
         .await

@@ -1,9 +1,10 @@
 //! Forms as bodies. tests/programs/flow/earlier_systems.rs sends them with curl.
 
-use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys, without_keys};
+use crate::system::{ADMIN_KEY, System, start_system, with_keys, without_keys};
 use api::ApiSettings;
 use http::Method;
 use serde_json::json;
+use testkit::response::Response;
 
 const URL_ENCODED: &str = "application/x-www-form-urlencoded";
 const MULTIPART: &str = "multipart/form-data; boundary=x";
@@ -15,7 +16,7 @@ async fn send(
     media: &str,
     body: impl Into<Vec<u8>>,
 ) -> Response {
-    let call = system.call(method, path).header("prefer", "wait=10");
+    let call = system.call(method, path).wait(10);
     call.raw(media, body).send().await
 }
 

@@ -1,9 +1,11 @@
 //! `Idempotency-Key` over HTTP.
 
-use crate::contract::DOCUMENT;
-use crate::system::{Response, System, eventually, start_system};
+use crate::operations::{DOCUMENT, Operation, operations};
+use crate::system::{System, start_system};
 use http::Method;
 use serde_json::{Value, json};
+use testkit::client::token_of;
+use testkit::response::Response;
 
 async fn send_with_key(
     system: &System,
@@ -14,7 +16,7 @@ async fn send_with_key(
 ) -> Response {
     system
         .call(method, path)
-        .header("idempotency-key", key)
+        .idempotency_key(key)
         .json(body)
         .send()
         .await
@@ -43,7 +45,7 @@ async fn a_repeated_key_returns_the_first_response_and_creates_nothing() {
             (&again.text, again.location()),
             (&first.text, first.location())
         );
-        assert_eq!(again.header("idempotent-replayed"), "true");
+        assert!(again.replayed());
         let mut other = body;
         other["metadata"] = json!({ "a": 1 });
         send_with_key(&system, Method::POST, &path, "key", other)
@@ -73,40 +75,26 @@ async fn every_route_that_writes_honours_an_idempotency_key_or_refuses_it() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     system.create_message(&chat, "a").await;
-    let token = chat.split('/').nth(4).unwrap();
-    let mut checked = 0;
-    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
-        let path = template
-            .replace("{token}", token)
-            .replace("{chat_number}", "1")
-            .replace("{message_number}", "1");
-        for (method, operation) in methods.as_object().unwrap() {
-            if !["post", "put", "patch"].contains(&method.as_str()) {
-                continue;
-            }
-            let method: Method = method.to_uppercase().parse().unwrap();
-            let key = format!("{method} {template}");
-            let send = async |text: &str| {
-                let body = body_for(operation, token, text);
-                send_with_key(&system, method.clone(), &path, &key, body).await
-            };
-            let parameters = operation["parameters"].as_array().unwrap();
-            if parameters
-                .iter()
-                .any(|one| one["name"] == "Idempotency-Key")
-            {
-                let first = send("one").await;
-                assert!(matches!(first.status, 201 | 202), "{key}: {first:?}");
-                send("two")
-                    .await
-                    .expect_problem(422, "idempotency-mismatch");
-            } else {
-                send("one").await.expect_invalid(&["Idempotency-Key"]);
-            }
-            checked += 1;
+    let token = token_of(&chat);
+    let writes = |operation: &Operation| ![Method::GET, Method::DELETE].contains(&operation.method);
+    assert!(operations().filter(writes).count() >= 11);
+    for operation in operations().filter(writes) {
+        let send = |text: &str| {
+            let call = system.call(operation.method.clone(), &operation.path(token));
+            let call = call.json(body_for(operation.description, token, text));
+            call.idempotency_key(&operation.route()).send()
+        };
+        let first = send("one").await;
+        let parameters = operation.description["parameters"].as_array().unwrap();
+        let is_key = |parameter: &Value| parameter["name"] == "Idempotency-Key";
+        if parameters.iter().any(is_key) {
+            assert!(matches!(first.status, 201 | 202), "{first:?}");
+            let other = send("two").await;
+            other.expect_problem(422, "idempotency-mismatch");
+        } else {
+            first.expect_invalid(&["Idempotency-Key"]);
         }
     }
-    assert!(checked >= 11, "only {checked} operations were checked");
 }
 
 #[tokio::test]
@@ -191,7 +179,7 @@ async fn an_application_is_created_once_and_its_key_is_shown_once() {
     .expect(201);
     assert_eq!(again.body["token"], first.body["token"]);
     assert!(first.body["api_key"].is_string() && again.body["api_key"].is_null());
-    assert_eq!(again.header("idempotent-replayed"), "true");
+    assert!(again.replayed());
     let other = send_with_key(
         &system,
         Method::POST,
@@ -224,11 +212,9 @@ async fn a_repeated_edit_is_applied_once() {
         (again.text.as_str(), again.header("idempotent-replayed")),
         (first.text.as_str(), "true")
     );
-    eventually(
-        || system.get(&message),
-        |shown| shown.body["content"] == "b",
-    )
-    .await;
+    system
+        .get_until(&message, |shown| shown.body["content"] == "b")
+        .await;
     let other = send_with_key(
         &system,
         Method::PATCH,
@@ -251,16 +237,19 @@ async fn a_repeated_edit_gets_the_first_response_also_if_it_is_not_possible_any_
         send_with_key(&system, Method::PATCH, &message, "key", body)
     };
     let first = remove_text().await.expect(202);
-    let shown = || system.get(&message);
-    eventually(shown, |shown| shown.body["content"] == "").await;
+    system
+        .get_until(&message, |shown| shown.body["content"] == "")
+        .await;
     let replace = json!({ "content": "b", "metadata": null });
     system.patch(&message, replace).await.expect(202);
-    eventually(shown, |shown| shown.body["content"] == "b").await;
+    system
+        .get_until(&message, |shown| shown.body["content"] == "b")
+        .await;
 
     let again = remove_text().await.expect(202);
     assert_eq!(again.text, first.text);
-    assert_eq!(again.header("idempotent-replayed"), "true");
-    assert_eq!(shown().await.body["content"], "b");
+    assert!(again.replayed());
+    assert_eq!(system.get(&message).await.body["content"], "b");
     let new = system.patch(&message, json!({ "content": "" })).await;
     new.expect_invalid(&["content"]);
 }
@@ -282,8 +271,8 @@ async fn a_key_that_is_empty_unprintable_too_long_or_sent_twice_is_refused() {
     }
     let twice = system
         .call(Method::POST, &messages)
-        .header("idempotency-key", "a")
-        .header("idempotency-key", "b");
+        .idempotency_key("a")
+        .idempotency_key("b");
     twice
         .json(json!({ "content": "a" }))
         .send()

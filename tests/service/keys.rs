@@ -1,57 +1,46 @@
 //! Keys that can only read, keys that expire, and how long they are listed.
 
-use crate::contract::DOCUMENT;
-use crate::system::{ADMIN_KEY, Response, System, eventually, with_keys};
+use crate::operations::operations;
+use crate::system::{ADMIN_KEY, System, TIMEOUT, with_keys};
 use http::Method;
 use model::clock;
 use serde_json::{Value, json};
+use testkit::client::token_of;
+use testkit::eventually::eventually;
+use testkit::response::Response;
 
 /// Returns a system, the path of an application in it, and the application's first key.
 async fn start_system_with_application() -> (System, String, String) {
     let system = System::with(with_keys()).await;
     let created = system.create_application_with_key().await;
-    let key = created.body["api_key"].as_str().unwrap().to_owned();
+    let key = created.string("api_key").to_owned();
     (system, created.location(), key)
 }
 
 async fn create_key(system: &System, path: &str, key: &str, body: Value) -> Response {
-    let call = system.call(Method::POST, &format!("{path}/keys"));
-    call.key(key).json(body).send().await
+    let keys = format!("{path}/keys");
+    system.with_key(key).post(&keys, body).await
 }
 
 #[tokio::test]
 async fn a_key_that_only_reads_can_be_used_for_every_get_and_nothing_else() {
     let (system, path, key) = start_system_with_application().await;
     let created = create_key(&system, &path, &key, json!({ "access": "read" })).await;
-    let reader = created.expect(201).body["api_key"].clone();
-    let token = path.rsplit('/').next().unwrap();
-    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
-        let path = template
-            .replace("{token}", token)
-            .replace("{chat_number}", "1")
-            .replace("{message_number}", "1")
-            .replace("{key_id}", "0123456789abcdef");
-        for method in methods.as_object().unwrap().keys() {
-            let method: Method = method.to_uppercase().parse().unwrap();
-            let call = system.call(method.clone(), &path).json(json!({
-                "application_token": token, "chat_number": 1, "content": "x",
-            }));
-            let response = call.key(reader.as_str().unwrap()).send().await;
-            let is_application_route = template.contains("{token}");
-            if is_application_route && method == Method::GET {
-                assert!(
-                    !matches!(response.status, 401 | 403),
-                    "{path}: {response:?}"
-                );
-                continue;
-            }
-            let refused = response.expect_problem(403, "forbidden");
-            if is_application_route {
-                assert_eq!(
-                    refused.body["detail"],
-                    "this key can only read; send a key whose access is 'write'"
-                );
-            }
+    let reader = system.with_key(created.expect(201).string("api_key"));
+    let token = token_of(&path);
+    let body = json!({ "application_token": token, "chat_number": 1, "content": "x" });
+    for operation in operations() {
+        let call = reader.call(operation.method.clone(), &operation.path(token));
+        let response = call.json(&body).send().await;
+        let is_application_route = operation.template.contains("{token}");
+        if is_application_route && operation.method == Method::GET {
+            let is_refused = matches!(response.status, 401 | 403);
+            assert!(!is_refused, "{}: {response:?}", operation.route());
+            continue;
+        }
+        let refused = response.expect_problem(403, "forbidden");
+        if is_application_route {
+            refused.expect_detail("this key can only read; send a key whose access is 'write'");
         }
     }
 }
@@ -62,14 +51,14 @@ async fn an_expired_key_is_refused_and_does_not_count_against_the_limit() {
     let expires_at = clock::now().plus(3_000).to_rfc3339();
     let body = json!({ "expires_at": expires_at });
     let created = create_key(&system, &path, &key, body).await.expect(201);
-    let expiring = created.body["api_key"].as_str().unwrap();
+    let expiring = created.string("api_key");
     let show = || system.call(Method::GET, &path).key(expiring).send();
     show().await.expect(200);
     create_key(&system, &path, &key, json!({ "access": null }))
         .await
         .expect_invalid(&["keys"]);
 
-    eventually(show, |response| response.status != 200)
+    eventually(TIMEOUT, show, |response| response.status != 200)
         .await
         .expect_problem(401, "unauthenticated");
     create_key(&system, &path, &key, json!({}))
@@ -136,19 +125,7 @@ async fn a_revoked_key_is_deleted_after_30_days() {
     const DAYS_31: &str = "UPDATE api_keys SET revoked_at = revoked_at - 2678400000 \
                            WHERE revoked_at IS NOT NULL";
     system.execute(DAYS_31).await;
-    let list = || {
-        let call = system.call(Method::GET, &format!("{path}/keys"));
-        call.key(ADMIN_KEY).send()
-    };
-    let has_one_key =
-        |response: &Response| response.body["data"].as_array().map(Vec::len) == Some(1);
-    eventually(list, has_one_key).await;
-    let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(20);
-    while keys().await > 1 {
-        assert!(
-            tokio::time::Instant::now() < deadline,
-            "the revoked key is still stored"
-        );
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
+    eventually(TIMEOUT, keys, |keys| *keys == 1).await;
+    let admin = system.with_key(ADMIN_KEY);
+    assert_eq!(admin.list(&format!("{path}/keys")).await.len(), 1);
 }

@@ -1,10 +1,11 @@
 //! Rate limits over HTTP. Their arithmetic is tested in `crates/model/src/rates.rs`.
 
-use crate::system::{ADMIN_KEY, Response, System, with_keys, without_keys};
+use crate::system::{ADMIN_KEY, System, with_keys, without_keys};
 use api::ApiSettings;
 use http::Method;
 use model::rates::Rates;
 use serde_json::json;
+use testkit::response::Response;
 
 async fn start_system_with_limits(rates: &str, trusted_proxies: u8) -> System {
     System::with(ApiSettings {
@@ -118,7 +119,7 @@ async fn a_refusal_says_who_has_exceeded_which_limit() {
         let (key, addresses) = match sender {
             "address" => (ADMIN_KEY, 1),
             "application" => (ADMIN_KEY, 250),
-            "user" => (issued.body["token"].as_str().unwrap(), 250),
+            "user" => (issued.string("token"), 250),
             _ => ("a guess", 1),
         };
         let path = match sender {

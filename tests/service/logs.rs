@@ -7,6 +7,7 @@ use http::{Method, Request};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
+use testkit::client::token_of;
 use tower::ServiceExt;
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
@@ -68,10 +69,7 @@ async fn every_request_logs_one_line_without_confidential_data() {
         .send()
         .await
         .expect(201);
-    let (path, key) = (
-        created.location(),
-        created.body["api_key"].as_str().unwrap().to_owned(),
-    );
+    let (path, key) = (created.location(), created.string("api_key").to_owned());
     let post = async |path: &str, body: Value| {
         system
             .call(Method::POST, path)
@@ -91,16 +89,10 @@ async fn every_request_logs_one_line_without_confidential_data() {
         .header("x-request-id", "the-request");
     show.send().await.expect(200);
     let search = format!("{path}/messages/search?query=canary-query");
+    system.with_key(&key).get(&search).await.expect(200);
     system
-        .call(Method::GET, &search)
-        .key(&key)
-        .send()
-        .await
-        .expect(200);
-    system
-        .call(Method::GET, &path)
-        .key("cs_canary-wrong-key")
-        .send()
+        .with_key("cs_canary-wrong-key")
+        .get(&path)
         .await
         .expect(401);
     system
@@ -135,7 +127,7 @@ async fn every_request_logs_one_line_without_confidential_data() {
     );
 
     let text = lines.text();
-    let token = path.rsplit('/').next().unwrap();
+    let token = token_of(&path);
     for secret in ["canary", token, key.as_str(), ADMIN_KEY] {
         assert!(!text.contains(secret), "{secret} is in the log:\n{text}");
     }

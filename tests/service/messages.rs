@@ -1,8 +1,9 @@
 //! Messages.
 
-use crate::system::{eventually, start_system};
+use crate::system::start_system;
 use http::Method;
 use serde_json::{Value, json};
+use testkit::client::token_of;
 
 #[tokio::test]
 async fn a_message_is_accepted_shown_edited_and_deleted() {
@@ -41,25 +42,22 @@ async fn a_message_is_accepted_shown_edited_and_deleted() {
         .patch(&path, json!({ "message": { "body": "changed" } }))
         .await
         .expect(202);
-    let shown = eventually(
-        || system.get(&path),
-        |shown| shown.body["content"] == "changed",
-    )
-    .await;
+    let shown = system
+        .get_until(&path, |shown| shown.body["content"] == "changed")
+        .await;
     assert_eq!(shown.body["rev"], edited.body["rev"]);
     assert_eq!(
         shown.body["metadata"], body["metadata"],
         "a field that was not sent is not changed"
     );
     system
-        .call(Method::PUT, &path)
-        .json(json!({ "metadata": null }))
-        .send()
+        .put(&path, json!({ "metadata": null }))
         .await
         .expect(202);
 
     assert_eq!(system.delete(&path).await.expect(202).location(), path);
-    eventually(|| system.get(&path), |shown| shown.status == 410)
+    system
+        .get_until(&path, |shown| shown.status == 410)
         .await
         .expect_problem(410, "gone");
     system.delete(&path).await.expect_problem(410, "gone");
@@ -75,11 +73,9 @@ async fn a_message_is_accepted_shown_edited_and_deleted() {
             .body["data"],
         json!([])
     );
-    let count = eventually(
-        || system.get(&chat),
-        |shown| shown.body["messages_count"] == 0,
-    )
-    .await;
+    let count = system
+        .get_until(&chat, |shown| shown.body["messages_count"] == 0)
+        .await;
     count.expect(200);
 }
 
@@ -89,24 +85,20 @@ async fn the_status_shows_whether_a_message_is_stored_searchable_or_deleted() {
     let chat = system.create_chat().await;
     let path = system.create_message(&chat, "findable").await;
     let status = format!("{path}/status");
-    let stored = eventually(
-        || system.get(&status),
-        |status| status.body["searchable"] == true,
-    )
-    .await
-    .expect(200);
+    let stored = system
+        .get_until(&status, |status| status.body["searchable"] == true)
+        .await
+        .expect(200);
     assert_eq!(
         (&stored.body["status"], &stored.body["rev"]),
         (&json!("stored"), &json!(0))
     );
     assert!(stored.body["accepted_at"].is_string() && stored.body["stored_at"].is_string());
     system.delete(&path).await.expect(202);
-    let deleted = eventually(
-        || system.get(&status),
-        |status| status.body["status"] == "deleted",
-    )
-    .await
-    .expect(200);
+    let deleted = system
+        .get_until(&status, |status| status.body["status"] == "deleted")
+        .await
+        .expect(200);
     assert_eq!(deleted.body["searchable"], false);
     system
         .get(&format!("{chat}/messages/2/status"))
@@ -118,7 +110,7 @@ async fn the_status_shows_whether_a_message_is_stored_searchable_or_deleted() {
 async fn a_message_can_name_its_application_and_chat_in_the_body() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    let token = chat.split('/').nth(4).unwrap();
+    let token = token_of(&chat);
     let body = json!({ "application_token": token, "chat_number": 1, "content": "a" });
     for path in ["/messages", "/api/v1/messages"] {
         let created = system.post(path, body.clone()).await.expect(201);
@@ -172,7 +164,7 @@ async fn pages_of_messages_ascend_in_both_directions() {
         .expect(202);
     let messages = format!("{chat}/messages");
     let fourth = format!("{messages}/4");
-    eventually(|| system.get(&fourth), |shown| shown.status == 410).await;
+    system.get_until(&fourth, |shown| shown.status == 410).await;
 
     let mut forwards = Vec::new();
     let mut next = Some(format!("{messages}?after=0&limit=3"));
@@ -385,12 +377,16 @@ async fn a_message_needs_text_or_metadata() {
     for edit in [json!({ "metadata": image }), json!({ "content": null })] {
         system.patch(&path, edit).await.expect(202);
     }
-    eventually(|| system.get(&path), |shown| shown.body["content"] == "").await;
+    system
+        .get_until(&path, |shown| shown.body["content"] == "")
+        .await;
 
     let path = system.create_message(&chat, "text").await;
     let edit = json!({ "content": null, "metadata": image });
     system.patch(&path, edit).await.expect(202);
-    eventually(|| system.get(&path), |shown| shown.body["content"] == "").await;
+    system
+        .get_until(&path, |shown| shown.body["content"] == "")
+        .await;
 }
 
 #[tokio::test]
@@ -403,7 +399,7 @@ async fn a_time_slightly_ahead_of_the_server_becomes_the_current_time() {
     };
     let send = |body: &Value| {
         let call = system.call(Method::POST, &messages);
-        let call = call.header("idempotency-key", "key");
+        let call = call.idempotency_key("key");
         call.json(body.clone()).send()
     };
     let early = body(4);

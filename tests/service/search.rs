@@ -1,8 +1,9 @@
 //! Search over HTTP. How words match is tested in `crates/model/src/search`.
 
-use crate::system::{eventually, start_system};
+use crate::system::start_system;
 use http::Method;
 use serde_json::{Value, json};
+use testkit::client::application_of;
 
 #[tokio::test]
 async fn messages_are_found_in_a_chat_and_in_an_application() {
@@ -18,10 +19,11 @@ async fn messages_are_found_in_a_chat_and_in_an_application() {
         .await
         .expect(201);
     system.create_message(&other, "another penguin").await;
-    let application = chat.strip_suffix("/chats/1").unwrap();
+    let application = application_of(&chat);
 
     let everywhere = format!("{application}/messages/search?query=penguin");
-    let found = eventually(|| system.get(&everywhere), |found| found.body["total"] == 2)
+    let found = system
+        .get_until(&everywhere, |found| found.body["total"] == 2)
         .await
         .expect(200);
     assert_eq!(found.body["total_pages"], 1);
@@ -58,18 +60,17 @@ async fn users_get_no_scores_because_these_depend_on_chats_of_others() {
     let chat = system.create_chat().await;
     system.create_message(&chat, "penguin").await;
     let search = format!("{chat}/messages/search?query=penguin");
-    let found = eventually(|| system.get(&search), |found| found.body["total"] == 1).await;
+    let found = system
+        .get_until(&search, |found| found.body["total"] == 1)
+        .await;
     assert!(found.body["messages"][0]["score"].is_number());
 
     let member = system.call(Method::PUT, &format!("{chat}/members/ada"));
     member.send().await.expect(204);
     let tokens = chat.replace("/chats/1", "/tokens");
     let issued = system.post(&tokens, json!({ "user": "ada" })).await;
-    let token = issued.expect(200).body["token"]
-        .as_str()
-        .unwrap()
-        .to_owned();
-    let found = system.call(Method::GET, &search).key(&token).send().await;
+    let token = issued.expect(200).string("token").to_owned();
+    let found = system.with_key(&token).get(&search).await;
     let found = &found.expect(200).body["messages"][0];
     assert_eq!(found["content"], "penguin");
     assert_eq!(found["score"], Value::Null);
@@ -85,7 +86,9 @@ async fn a_search_is_paged_and_links_to_its_next_page() {
             .await;
     }
     let all = format!("{chat}/messages/search?query=walrus");
-    eventually(|| system.get(&all), |found| found.body["total"] == 5).await;
+    system
+        .get_until(&all, |found| found.body["total"] == 5)
+        .await;
     let mut numbers = Vec::new();
     let mut next = Some(format!(
         "{chat}/messages/search?query=%22walrus%22&sort=number&per_page=2"

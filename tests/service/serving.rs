@@ -1,6 +1,6 @@
 //! Tests of `process::serve`, over real sockets on loopback.
 
-use crate::system::{System, skip, start_system};
+use crate::system::{System, advance_clock, start_system};
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream;
@@ -286,7 +286,7 @@ async fn a_body_that_is_too_large_is_refused_while_it_is_being_sent() {
     let mut probe = server.connect().await;
     send(&mut probe, GET).await;
     read_response(&mut probe).await;
-    skip(Duration::from_secs(2)).await;
+    advance_clock(Duration::from_secs(2)).await;
     send(&mut stream, &body[1_000..]).await;
     let response = read_response(&mut stream).await;
     assert!(response.starts_with("HTTP/1.1 413"), "{response}");
@@ -370,7 +370,7 @@ async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
     read_response(&mut idle).await;
 
     // The timeout for a body and for a head.
-    skip(Duration::from_secs(10)).await;
+    advance_clock(Duration::from_secs(10)).await;
     let timed_out = read_response(&mut slow_body).await;
     assert!(
         timed_out.starts_with("HTTP/1.1 408")
@@ -437,7 +437,7 @@ async fn a_stop_aborts_a_request_that_does_not_finish() {
     while !server.serving.is_finished() {
         let is_in_time = stopped.elapsed() < Duration::from_secs(9);
         assert!(is_in_time, "the server did not stop within 9 seconds");
-        skip(Duration::from_millis(100)).await;
+        advance_clock(Duration::from_millis(100)).await;
     }
     server.serving.await.unwrap();
 }

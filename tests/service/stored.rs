@@ -1,7 +1,8 @@
 //! Accepted data is returned as it was sent, and a damaged row affects no other row.
 
-use crate::system::{System, start_system};
-use serde_json::{Value, json};
+use crate::system::start_system;
+use serde_json::json;
+use testkit::response::Response;
 
 #[tokio::test]
 async fn metadata_is_returned_with_every_digit_of_its_numbers() {
@@ -44,26 +45,6 @@ async fn metadata_is_returned_with_every_digit_of_its_numbers() {
     }
 }
 
-fn numbers(body: &Value, list: &str) -> Vec<u64> {
-    let items = body[list].as_array().unwrap();
-    items
-        .iter()
-        .map(|item| item["number"].as_u64().unwrap())
-        .collect()
-}
-
-/// The numbers on all pages of a list.
-async fn all_numbers(system: &System, path: &str, limit: u32) -> Vec<u64> {
-    let mut next = Some(format!("{path}?limit={limit}"));
-    let mut listed = Vec::new();
-    while let Some(path) = next {
-        let page = system.get(&path).await.expect(200);
-        listed.extend(numbers(&page.body, "data"));
-        next = page.next_link();
-    }
-    listed
-}
-
 #[tokio::test]
 async fn a_damaged_message_is_left_out_of_lists_and_searches_and_affects_no_other() {
     let system = start_system().await;
@@ -81,7 +62,8 @@ async fn a_damaged_message_is_left_out_of_lists_and_searches_and_affects_no_othe
     let messages = format!("{chat}/messages");
     for list in [&messages, "/api/v1/messages"] {
         for limit in [1, 2, 3, 200] {
-            assert_eq!(all_numbers(&system, list, limit).await, [1, 4, 6], "{list}");
+            let pages = system.numbers(&format!("{list}?limit={limit}")).await;
+            assert_eq!(pages.concat(), [1, 4, 6], "{list}");
         }
     }
     let page = system.get(&messages).await.expect(200);
@@ -93,17 +75,10 @@ async fn a_damaged_message_is_left_out_of_lists_and_searches_and_affects_no_othe
             .expect_problem(500, "internal");
     }
     let search = format!("{messages}/search?query=walrus&sort=number");
-    crate::system::eventually(
-        || system.get(&search),
-        |found| found.status == 200 && numbers(&found.body, "messages") == [1, 4, 6],
-    )
-    .await;
-    assert!(
-        system
-            .create_message(&chat, "the next")
-            .await
-            .ends_with("/7")
-    );
+    let finds_others = |found: &Response| found.status == 200 && found.numbers() == [1, 4, 6];
+    system.get_until(&search, finds_others).await;
+    let next = system.create_message(&chat, "the next").await;
+    assert_eq!(next, format!("{messages}/7"));
     assert!(telemetry::metrics::render().contains("\nchat_damaged_rows_total "));
 }
 
@@ -119,7 +94,8 @@ async fn a_damaged_chat_is_left_out_of_lists_and_affects_no_other() {
         .execute("UPDATE chats SET metadata = 'x' WHERE number = 2")
         .await;
     for list in [&chats, "/api/v1/chats"] {
-        assert_eq!(all_numbers(&system, list, 1).await, [1, 3], "{list}");
+        let pages = system.numbers(&format!("{list}?limit=1")).await;
+        assert_eq!(pages.concat(), [1, 3], "{list}");
     }
     let send = |chat: u64| {
         let path = format!("{chats}/{chat}/messages");

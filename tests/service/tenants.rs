@@ -1,10 +1,12 @@
 //! Checks that a response to one tenant never contains data of another (I8): on every route, with foreign
 //! tokens, keys, numbers and cursors.
 
-use crate::contract::DOCUMENT;
-use crate::system::{ADMIN_KEY, Response, System, eventually, with_keys};
+use crate::operations::DOCUMENT;
+use crate::system::{ADMIN_KEY, System, with_keys};
 use http::Method;
 use serde_json::{Value, json};
+use testkit::eventually::eventually;
+use testkit::response::Response;
 
 const TENANTS: usize = 20;
 const CHATS: u64 = 2;
@@ -62,10 +64,7 @@ async fn create_tenant(system: &System, number: usize) -> Tenant {
             .send()
             .await
             .expect(201);
-        (
-            sent.location(),
-            sent.body["id"].as_str().unwrap().to_owned(),
-        )
+        (sent.location(), sent.string("id").to_owned())
     };
     let mut ids = Vec::new();
     for _ in 0..CHATS {
@@ -80,9 +79,8 @@ async fn create_tenant(system: &System, number: usize) -> Tenant {
     tenant.ids.extend(ids);
     for list in ["chats?limit=1", "chats/1/messages?limit=2"] {
         let page = system
-            .call(Method::GET, &format!("{}/{list}", tenant.path()))
-            .key(&tenant.key)
-            .send()
+            .with_key(&tenant.key)
+            .get(&format!("{}/{list}", tenant.path()))
             .await;
         tenant
             .cursors
@@ -167,7 +165,10 @@ async fn no_response_contains_data_of_another_tenant() {
     for tenant in &tenants {
         let found = format!("{}/messages/search?query=word", tenant.path());
         let search = || system.call(Method::GET, &found).key(&tenant.key).send();
-        eventually(search, |found| found.body["total"] == CHATS * MESSAGES).await;
+        eventually(crate::system::TIMEOUT, search, |found| {
+            found.body["total"] == CHATS * MESSAGES
+        })
+        .await;
     }
 
     for (own, tenant) in tenants.iter().enumerate() {
@@ -207,20 +208,14 @@ async fn no_response_contains_data_of_another_tenant() {
             }
         }
         let words = format!("{}/messages/search?query={}", tenant.path(), foreign.mark);
-        let found = system
-            .call(Method::GET, &words)
-            .key(&tenant.key)
-            .send()
-            .await
-            .expect(200);
+        let found = system.with_key(&tenant.key).get(&words).await.expect(200);
         expect_no_data_of_others(&tenants, own, &words, &found);
     }
 
     for tenant in &tenants {
         let shown = system
-            .call(Method::GET, &tenant.path())
-            .key(&tenant.key)
-            .send()
+            .with_key(&tenant.key)
+            .get(&tenant.path())
             .await
             .expect(200);
         assert_eq!(
@@ -229,12 +224,7 @@ async fn no_response_contains_data_of_another_tenant() {
         );
         for chat in 1..=CHATS {
             let chat = format!("{}/chats/{chat}", tenant.path());
-            let shown = system
-                .call(Method::GET, &chat)
-                .key(&tenant.key)
-                .send()
-                .await
-                .expect(200);
+            let shown = system.with_key(&tenant.key).get(&chat).await.expect(200);
             assert_eq!(
                 shown.body["messages_count"], MESSAGES,
                 "an intruder changed {chat}"
@@ -255,7 +245,7 @@ async fn two_tenants_can_use_the_same_idempotency_key() {
         let call = system
             .call(Method::POST, &messages)
             .key(&tenant.key)
-            .header("idempotency-key", "key");
+            .idempotency_key("key");
         let sent = call
             .json(json!({ "content": "the same" }))
             .send()

@@ -1,8 +1,8 @@
 //! Users: what their tokens allow, and which events they get.
 
-use crate::contract::DOCUMENT;
 use crate::events::EventStream;
-use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys, without_keys};
+use crate::operations::operations;
+use crate::system::{ADMIN_KEY, System, start_system, with_keys, without_keys};
 use api::ApiSettings;
 use http::Method;
 use model::Millis;
@@ -10,39 +10,23 @@ use model::rates::Rates;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
+use testkit::client::{Client, application_of, token_of};
 
-struct User<'a> {
-    system: &'a System,
-    token: String,
+/// A client with the token of a user of the application at this path.
+async fn user(system: &System, application: &str, name: &str) -> Client {
+    system.with_key(&issue_token(system, application, name).await)
 }
 
-impl<'a> User<'a> {
-    /// A user with a token for the application at this path.
-    async fn new(system: &'a System, application: &str, name: &str) -> Self {
-        let tokens = format!("{application}/tokens");
-        let issued = system.post(&tokens, json!({ "user": name })).await;
-        let token = issued.expect(200).body["token"]
-            .as_str()
-            .unwrap()
-            .to_owned();
-        Self { system, token }
-    }
+async fn issue_token(issuer: &Client, application: &str, name: &str) -> String {
+    let tokens = format!("{application}/tokens");
+    let issued = issuer.post(&tokens, json!({ "user": name })).await;
+    issued.expect(200).string("token").to_owned()
+}
 
-    async fn get(&self, path: &str) -> Response {
-        let call = self.system.call(Method::GET, path);
-        call.key(&self.token).send().await
-    }
-
-    async fn send(&self, method: Method, path: &str, body: Value) -> Response {
-        let call = self.system.call(method, path);
-        call.key(&self.token).json(body).send().await
-    }
-
-    /// Follows the events after this one, or those from now on.
-    async fn follow(&self, application: &str, after: &str) -> EventStream {
-        let path = format!("{application}/events");
-        EventStream::open(self.system, &path, &self.token, after).await
-    }
+/// Follows the events of a user after this one, or those from now on.
+async fn follow(system: &System, application: &str, name: &str, after: &str) -> EventStream {
+    let token = issue_token(system, application, name).await;
+    EventStream::open(system, &format!("{application}/events"), &token, after).await
 }
 
 async fn join(system: &System, chat: &str, user: &str) {
@@ -53,10 +37,6 @@ async fn join(system: &System, chat: &str, user: &str) {
 async fn leave(system: &System, chat: &str, user: &str) {
     let member = format!("{chat}/members/{user}");
     system.delete(&member).await.expect(204);
-}
-
-fn application_of(chat: &str) -> &str {
-    chat.split("/chats/").next().unwrap()
 }
 
 /// The name of the next event, and its text, or else its user.
@@ -93,49 +73,35 @@ async fn only_the_listed_routes_are_open_to_users() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    let token = application.rsplit('/').next().unwrap();
-    let ada = User::new(&system, application, "ada").await;
+    let token = token_of(application);
+    let ada = user(&system, application, "ada").await;
     join(&system, &chat, "ada").await;
     let text = json!({ "content": "word" });
     let messages = format!("{chat}/messages");
-    ada.send(Method::POST, &messages, text).await.expect(201);
+    ada.post(&messages, text).await.expect(201);
 
     let (mut open, mut described) = (BTreeSet::new(), BTreeSet::new());
-    for (template, methods) in DOCUMENT["paths"].as_object().unwrap() {
-        for (method, operation) in methods.as_object().unwrap() {
-            let method: Method = method.to_uppercase().parse().unwrap();
-            let route = template.strip_prefix("/api/v1/applications/{token}");
-            let route = format!("{method} {}", route.unwrap_or(template));
-            let security = operation["security"].as_array().unwrap();
-            if security
-                .iter()
-                .any(|scheme| scheme["user_token"].is_array())
-            {
-                described.insert(route.clone());
+    for operation in operations() {
+        let route = operation.route();
+        let route = route.replace("/api/v1/applications/{token}/", "/");
+        let security = operation.description["security"].as_array().unwrap();
+        let is_for_users = |scheme: &Value| scheme["user_token"].is_array();
+        if security.iter().any(is_for_users) {
+            described.insert(route.clone());
+        }
+        let body = match route.as_str() {
+            "POST /api/v1/messages" => {
+                json!({ "application_token": token, "chat_number": 1, "content": "word" })
             }
-            let path = template
-                .replace("{token}", token)
-                .replace("{chat_number}", "1")
-                .replace("{message_number}", "1")
-                .replace("{key_id}", "0123456789abcdef")
-                .replace("{webhook_id}", "0123456789abcdef")
-                .replace("{user}", "ada");
-            let path = path.replace("/search", "/search?query=word");
-            let body = match route.as_str() {
-                "POST /api/v1/messages" => {
-                    json!({ "application_token": token, "chat_number": 1, "content": "word" })
-                }
-                "PUT /chats/{chat_number}/read" => json!({ "through": 1 }),
-                _ => json!({ "content": "word" }),
-            };
-            let response = ada.send(method, &path, body).await;
-            match response.status {
-                403 | 404 => {}
-                401 => panic!("{route} does not accept the token: {response:?}"),
-                _ => {
-                    open.insert(route);
-                }
-            }
+            "PUT /chats/{chat_number}/read" => json!({ "through": 1 }),
+            _ => json!({ "content": "word" }),
+        };
+        let path = operation.path(token);
+        let path = path.replace("/search", "/search?query=word");
+        let response = ada.call(operation.method, &path).json(body).send().await;
+        assert_ne!(response.status, 401, "{route}: {response:?}");
+        if !matches!(response.status, 403 | 404) {
+            open.insert(route);
         }
     }
     let expected: BTreeSet<String> = OPEN_TO_USERS.map(String::from).into();
@@ -149,7 +115,7 @@ async fn a_chat_without_the_user_looks_like_a_missing_one() {
     let chat = system.create_chat().await;
     let message = system.create_message(&chat, "text").await;
     let (application, missing) = (application_of(&chat), chat.replace("/chats/1", "/chats/9"));
-    let ada = User::new(&system, application, "ada").await;
+    let ada = user(&system, application, "ada").await;
     let problem = async |path: &str| {
         let response = ada.get(path).await.expect_problem(404, "not-found");
         response.body["detail"].clone()
@@ -174,14 +140,14 @@ async fn a_user_is_the_author_of_own_messages_and_changes_no_others() {
     let chat = system.create_chat().await;
     let application = application_of(&chat);
     let messages = format!("{chat}/messages");
-    let ada = User::new(&system, application, "ada").await;
-    let bob = User::new(&system, application, "bob").await;
+    let ada = user(&system, application, "ada").await;
+    let bob = user(&system, application, "bob").await;
     for user in ["ada", "bob"] {
         join(&system, &chat, user).await;
     }
-    let send = async |user: &User<'_>, content: &str| {
-        let call = system.call(Method::POST, &messages).key(&user.token);
-        let call = call.header("idempotency-key", "the same");
+    let send = async |user: &Client, content: &str| {
+        let call = user.call(Method::POST, &messages);
+        let call = call.idempotency_key("the same");
         let body = json!({ "content": content, "author": "the boss" });
         call.json(body).send().await.expect(201)
     };
@@ -198,15 +164,13 @@ async fn a_user_is_the_author_of_own_messages_and_changes_no_others() {
         (Method::PUT, &edit),
         (Method::DELETE, &json!({})),
     ] {
-        let refused = bob.send(method, &first, body.clone()).await;
+        let refused = bob.call(method, &first).json(body).send().await;
         refused.expect_problem(403, "forbidden");
     }
-    ada.send(Method::PATCH, &first, edit).await.expect(202);
-    bob.send(Method::DELETE, &second, json!({}))
-        .await
-        .expect(202);
+    ada.patch(&first, edit).await.expect(202);
+    bob.delete(&second).await.expect(202);
     let import = json!({ "content": "old", "created_at": "2020-01-01T00:00:00Z" });
-    let refused = ada.send(Method::POST, &messages, import).await;
+    let refused = ada.post(&messages, import).await;
     refused.expect_invalid(&["created_at"]);
 }
 
@@ -215,12 +179,8 @@ async fn a_stream_contains_only_what_happens_while_the_user_is_a_member() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    let ada = User::new(&system, application, "ada").await;
-    let bob = User::new(&system, application, "bob").await;
-    let (mut stream, mut stream_of_bob) = (
-        ada.follow(application, "").await,
-        bob.follow(application, "").await,
-    );
+    let mut stream = follow(&system, application, "ada", "").await;
+    let mut stream_of_bob = follow(&system, application, "bob", "").await;
     let [start, ..] = stream.next().await.unwrap();
     stream_of_bob.next().await.unwrap();
     system.create_message(&chat, "before").await;
@@ -241,7 +201,7 @@ async fn a_stream_contains_only_what_happens_while_the_user_is_a_member() {
     assert_eq!(next_event(&mut stream).await, last);
 
     // Who returns later gets nothing from before the last time of joining.
-    let mut resumed = ada.follow(application, &start).await;
+    let mut resumed = follow(&system, application, "ada", &start).await;
     resumed.next().await.unwrap();
     for expected in [&joined, &left, &joined, &last] {
         assert_eq!(next_event(&mut resumed).await, *expected);
@@ -260,23 +220,21 @@ async fn a_token_is_valid_for_one_application_also_without_keys() {
         system.create_application().await,
         system.create_application().await,
     );
-    let ada = User::new(&system, &application, "ada").await;
+    let valid = issue_token(&system, &application, "ada").await;
+    let ada = system.with_key(&valid);
     let foreign = ada.get(&format!("{other}/events")).await;
     let foreign = foreign.expect_problem(401, "unauthenticated");
     foreign.expect_detail("belongs to another application");
-    let (events, token) = (
-        format!("{application}/events"),
-        application.rsplit('/').next().unwrap(),
-    );
+    let (events, token) = (format!("{application}/events"), token_of(&application));
     let user = model::User::parse("ada").unwrap();
     let expired = without_keys()
         .signing_keys
         .issue(token, &user, None, Millis::new(0));
     for (token, problem) in [
         (&*expired.unwrap(), "has expired"),
-        (&ada.token[..50], "is incomplete"),
+        (&valid[..50], "is incomplete"),
     ] {
-        let refused = system.call(Method::GET, &events).key(token).send().await;
+        let refused = system.with_key(token).get(&events).await;
         refused
             .expect_problem(401, "unauthenticated")
             .expect_detail(problem);
@@ -298,56 +256,47 @@ async fn tokens_are_issued_with_write_access_and_end_with_the_key_that_issued_th
     let system = System::with(with_keys()).await;
     let created = system.create_application_with_key().await;
     let application = created.location();
-    let issue = async |key: &str| {
-        let call = system.call(Method::POST, &format!("{application}/tokens"));
-        call.key(key).json(json!({ "user": "ada" })).send().await
-    };
-    let key = created.body["api_key"].as_str().unwrap();
-    let token = issue(key).await;
-    let token = token.expect(200).body["token"].as_str().unwrap().to_owned();
-    issue(&token).await.expect_problem(404, "not-found");
-    let read_only = system.call(Method::POST, &format!("{application}/keys"));
-    let read_only = read_only.key(ADMIN_KEY).json(json!({ "access": "read" }));
-    let read_only = read_only.send().await.expect(201);
-    let refused = issue(read_only.body["api_key"].as_str().unwrap()).await;
-    refused.expect_problem(403, "forbidden");
+    let (admin, key) = (system.with_key(ADMIN_KEY), created.string("api_key"));
+    let ada = system.with_key(&issue_token(&system.with_key(key), &application, "ada").await);
+    let by_admin = system.with_key(&issue_token(&admin, &application, "ada").await);
+    let keys = format!("{application}/keys");
+    let read_only = admin.post(&keys, json!({ "access": "read" })).await;
+    let reader = system.with_key(read_only.expect(201).string("api_key"));
+    let tokens = format!("{application}/tokens");
+    for (issuer, status, slug) in [(&ada, 404, "not-found"), (&reader, 403, "forbidden")] {
+        let refused = issuer.post(&tokens, json!({ "user": "ada" })).await;
+        refused.expect_problem(status, slug);
+    }
 
-    let by_admin = issue(ADMIN_KEY).await.expect(200);
-    let by_admin = by_admin.body["token"].as_str().unwrap();
-    let chats = async |token: &str| {
-        let call = system.call(Method::GET, &format!("{application}/users/ada/chats"));
-        call.key(token).send().await
-    };
-    chats(&token).await.expect(200);
+    let chats = format!("{application}/users/ada/chats");
+    ada.get(&chats).await.expect(200);
     let id = key.split('_').nth(1).unwrap();
-    let revoke = system.call(Method::DELETE, &format!("{application}/keys/{id}"));
-    revoke.key(ADMIN_KEY).send().await.expect(204);
-    let refused = chats(&token).await;
-    refused
+    admin.delete(&format!("{keys}/{id}")).await.expect(204);
+    ada.get(&chats)
+        .await
         .expect_problem(401, "unauthenticated")
         .expect_detail("issued with a key that was revoked");
-    chats(by_admin).await.expect(200);
+    by_admin.get(&chats).await.expect(200);
 }
 
 #[tokio::test]
 async fn a_user_can_open_ten_streams() {
     let system = start_system().await;
     let application = system.create_application().await;
-    let ada = User::new(&system, &application, "ada").await;
-    let bob = User::new(&system, &application, "bob").await;
+    let ada = user(&system, &application, "ada").await;
     let mut streams = Vec::new();
     for _ in 0..10 {
-        streams.push(ada.follow(&application, "").await);
+        streams.push(follow(&system, &application, "ada", "").await);
     }
-    let call = system.call(Method::GET, &format!("{application}/events"));
-    let call = call.header("accept", "text/event-stream").key(&ada.token);
+    let call = ada.call(Method::GET, &format!("{application}/events"));
+    let call = call.header("accept", "text/event-stream");
     call.send().await.expect_problem(429, "rate-limited");
     // A poll reads as much as a stream.
     let poll = format!("{application}/events?after=0-00000000");
     ada.get(&poll).await.expect_problem(429, "rate-limited");
-    bob.follow(&application, "").await;
+    follow(&system, &application, "bob", "").await;
     streams.pop();
-    ada.follow(&application, "").await;
+    follow(&system, &application, "ada", "").await;
 }
 
 #[tokio::test]
@@ -359,13 +308,12 @@ async fn each_user_has_a_rate_limit() {
     })
     .await;
     let application = system.create_application().await;
-    let ada = User::new(&system, &application, "ada").await;
-    let bob = User::new(&system, &application, "bob").await;
+    let ada = user(&system, &application, "ada").await;
+    let bob = user(&system, &application, "bob").await;
     // Each request has another address, because addresses have a limit too.
-    let status = async |user: &User<'_>, address: String| {
-        let call = system.call(Method::GET, &format!("{application}/events"));
-        let call = call.key(&user.token).header("x-forwarded-for", &address);
-        call.send().await.status
+    let status = async |user: &Client, address: String| {
+        let call = user.call(Method::GET, &format!("{application}/events"));
+        call.header("x-forwarded-for", &address).send().await.status
     };
     let mut refused = 0;
     for n in 0..100 {
@@ -380,18 +328,18 @@ async fn a_user_sees_own_chats_with_the_last_message_and_unread_ones() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    let ada = User::new(&system, application, "ada").await;
-    let bob = User::new(&system, application, "bob").await;
+    let ada = user(&system, application, "ada").await;
+    let bob = user(&system, application, "bob").await;
     let chats = format!("{application}/users/ada/chats");
     assert_eq!(ada.get(&chats).await.expect(200).body["data"], json!([]));
     join(&system, &chat, "ada").await;
     join(&system, &chat, "bob").await;
-    let mut stream = bob.follow(application, "").await;
+    let mut stream = follow(&system, application, "bob", "").await;
     stream.next().await.unwrap();
     let messages = format!("{chat}/messages");
     for (user, text) in [(&bob, "one"), (&bob, "two"), (&ada, "three")] {
         let text = json!({ "content": text });
-        user.send(Method::POST, &messages, text).await.expect(201);
+        user.post(&messages, text).await.expect(201);
         stream.next().await.unwrap();
     }
     let shown = async || {
@@ -404,12 +352,12 @@ async fn a_user_sees_own_chats_with_the_last_message_and_unread_ones() {
     let read = format!("{chat}/read");
     for (through, position, unread) in [(1, 1, 1), (9, 3, 0), (2, 3, 0)] {
         let body = json!({ "through": through });
-        ada.send(Method::PUT, &read, body).await.expect(204);
+        ada.put(&read, body).await.expect(204);
         let expected = ("three".to_owned(), json!(position), json!(unread));
         assert_eq!(shown().await, expected);
     }
     let typing = format!("{chat}/typing");
-    ada.send(Method::PUT, &typing, json!({})).await.expect(204);
+    ada.put(&typing, json!({})).await.expect(204);
     // Of the positions of one moment, only the highest is sent.
     let mut signals: BTreeMap<String, Value> = BTreeMap::new();
     while signals.len() < 2 || signals["read"]["read_through"] != 3 {
@@ -434,15 +382,15 @@ async fn a_user_does_not_learn_how_much_the_application_stores() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    let ada = User::new(&system, application, "ada").await;
+    let ada = user(&system, application, "ada").await;
     join(&system, &chat, "ada").await;
     let quota = system.call(Method::PUT, &format!("{application}/quota"));
     let limits = json!({ "messages": 0, "bytes": null });
     quota.json(limits).send().await.expect(200);
     let (messages, text) = (format!("{chat}/messages"), json!({ "content": "a" }));
-    let refused = ada.send(Method::POST, &messages, text).await;
+    let refused = ada.post(&messages, text).await;
     let refused = refused.expect_problem(403, "quota-exceeded");
-    let detail = refused.body["detail"].as_str().unwrap();
+    let detail = refused.string("detail");
     assert!(!detail.contains(|c: char| c.is_ascii_digit()), "{detail}");
 }
 
@@ -451,22 +399,20 @@ async fn only_the_members_of_a_chat_learn_who_reads_it() {
     let system = start_system().await;
     let left = system.create_chat().await;
     let application = application_of(&left);
-    let chats = format!("{application}/chats");
-    let current = system.post(&chats, json!({})).await.expect(201).location();
-    let ada = User::new(&system, application, "ada").await;
-    let bob = User::new(&system, application, "bob").await;
+    let current = system.create_chat_in(application).await;
+    let ada = user(&system, application, "ada").await;
     for chat in [&left, &current] {
         system.create_message(chat, "first").await;
         join(&system, chat, "ada").await;
         join(&system, chat, "bob").await;
     }
-    let mut stream = bob.follow(application, "").await;
+    let mut stream = follow(&system, application, "bob", "").await;
     stream.next().await.unwrap();
     leave(&system, &left, "bob").await;
     assert_eq!(next_event(&mut stream).await, event("member.left", "bob"));
     for chat in [&left, &current] {
         let read = json!({ "through": 1 });
-        let read = ada.send(Method::PUT, &format!("{chat}/read"), read).await;
+        let read = ada.put(&format!("{chat}/read"), read).await;
         read.expect(204);
     }
     let [_, name, data] = stream.next().await.unwrap();
@@ -483,21 +429,21 @@ async fn typing_is_reported_once_a_second() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    let ada = User::new(&system, application, "ada").await;
+    let ada = user(&system, application, "ada").await;
     join(&system, &chat, "ada").await;
     let [messages, typing, read] =
         ["messages", "typing", "read"].map(|name| format!("{chat}/{name}"));
     for _ in 0..MESSAGES {
         let message = json!({ "content": "text" });
-        ada.send(Method::POST, &messages, message).await.expect(201);
+        ada.post(&messages, message).await.expect(201);
     }
-    let mut stream = ada.follow(application, "").await;
+    let mut stream = follow(&system, application, "ada", "").await;
     stream.next().await.unwrap();
     let (started, mut reported) = (Instant::now(), 0);
     for through in 1..=MESSAGES {
-        ada.send(Method::PUT, &typing, json!({})).await.expect(204);
+        ada.put(&typing, json!({})).await.expect(204);
         let position = json!({ "through": through });
-        ada.send(Method::PUT, &read, position).await.expect(204);
+        ada.put(&read, position).await.expect(204);
         while stream.next().await.unwrap()[1] != "read" {
             reported += 1;
         }

@@ -1,8 +1,9 @@
 //! The settings of webhooks. Without a worker that sends, nothing is delivered here.
 
-use crate::system::{ADMIN_KEY, Response, System, start_system, with_keys};
+use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use http::Method;
 use serde_json::{Value, json};
+use testkit::response::Response;
 
 const URL: &str = "https://example.com/webhooks";
 
@@ -17,7 +18,7 @@ async fn a_webhook_can_be_created_shown_changed_and_deleted() {
     let application = system.create_application().await;
     let created = create(&system, &application).await.expect(201);
     let path = created.location();
-    let secret = created.body["secret"].as_str().unwrap();
+    let secret = created.string("secret");
     assert!(
         secret.starts_with("whsec_") && secret.len() == 50,
         "{secret}"
@@ -101,9 +102,9 @@ async fn a_tenant_cannot_use_the_webhooks_of_another() {
     let webhooks = format!("{}/webhooks", owner.location());
     let create = system.call(Method::POST, &webhooks).key(ADMIN_KEY);
     let created = create.json(json!({ "url": URL })).send().await.expect(201);
-    let id = created.body["id"].as_str().unwrap();
+    let id = created.string("id");
     let own_path = format!("{}/webhooks/{id}", other.location());
-    let key = other.body["api_key"].as_str().unwrap();
+    let key = other.string("api_key");
     for (method, path) in [
         (Method::GET, own_path.clone()),
         (Method::DELETE, own_path.clone()),

@@ -48,11 +48,7 @@ impl Chromium {
         });
         let (output, line) = started.await.expect("chromedriver starts");
         let port = line.split(STARTED).nth(1).unwrap_or_default();
-        // An error means that a provider is already installed. reqwest needs one even for plain HTTP.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
-        let http = reqwest::Client::builder().no_proxy().tls_certs_only([]);
+        let http = crate::http::builder();
         Some(Self {
             address: format!("http://127.0.0.1:{}", port.trim().trim_end_matches('.')),
             http: http.build().expect("a client for plain HTTP can be built"),

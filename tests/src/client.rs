@@ -1,10 +1,16 @@
-//! A small JSON client. It checks every response against the contract, so every test that sends requests
-//! also tests the OpenAPI document.
+//! The client of all tests, for a system on the network or a router in this process. It checks
+//! every response against the contract, so every test also tests the OpenAPI document.
+
+mod call;
+mod objects;
 
 use crate::addresses::Addresses;
 use crate::contract::Contract;
 use crate::eventually::eventually;
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap};
+use crate::response::Response;
+use axum::Router;
+pub use call::Call;
+pub use objects::{application_of, token_of};
 use reqwest::{Method, redirect};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -16,14 +22,16 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// How long an unused connection stays open. A program that stops waits up to a second for the clients of such connections.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(100);
-/// How long a search may return 503 on a machine that is busy with other tests.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for workers and the index to catch up, on a machine that is busy with other tests.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A client of one system with one key. Cheap to clone: connections and the contract are shared.
 #[derive(Clone)]
 pub struct Client {
     http: reqwest::Client,
     addresses: Addresses,
+    /// Answers all requests instead of the addresses.
+    router: Option<Router>,
     /// The number of requests so far. It selects the API for the next one, in turn.
     requests: Arc<AtomicUsize>,
     key: Option<String>,
@@ -33,27 +41,32 @@ pub struct Client {
 impl Client {
     /// Uses the administrator's key if the system has one. Reads the contract from `/openapi.json`.
     pub async fn new(addresses: &Addresses) -> Self {
-        // reqwest needs a TLS provider even though only plain HTTP is used. The error means
-        // that one is already installed.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
-        let http = reqwest::Client::builder()
-            .no_proxy()
-            .tls_certs_only([])
-            .timeout(TIMEOUT)
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .tcp_nodelay(true)
-            .redirect(redirect::Policy::none())
-            .build()
-            .expect("a client for plain HTTP can be built");
+        let http = http();
         let document = document_of(&http, addresses).await;
         Self {
             http,
             addresses: addresses.clone(),
+            router: None,
             requests: Arc::default(),
             key: addresses.admin_key.clone(),
             contract: Arc::new(Contract::new(&document)),
+        }
+    }
+
+    /// A client without a key, whose requests go to the router without a connection.
+    pub fn of_router(router: Router, contract: Arc<Contract>) -> Self {
+        Self {
+            http: http(),
+            addresses: Addresses {
+                apis: vec!["http://localhost".to_owned()],
+                admins: Vec::new(),
+                admin_key: None,
+                queues: None,
+            },
+            router: Some(router),
+            requests: Arc::default(),
+            key: None,
+            contract,
         }
     }
 
@@ -65,9 +78,16 @@ impl Client {
         }
     }
 
-    pub fn with_key(&self, key: Option<&str>) -> Self {
+    pub fn with_key(&self, key: &str) -> Self {
         Self {
-            key: key.map(str::to_owned),
+            key: Some(key.to_owned()),
+            ..self.clone()
+        }
+    }
+
+    pub fn without_key(&self) -> Self {
+        Self {
+            key: None,
             ..self.clone()
         }
     }
@@ -118,18 +138,19 @@ impl Client {
     }
 
     /// Prepares a request. `path` starts with a slash and is sent unchanged.
-    pub fn call(&self, method: Method, path: &str) -> Call<'_> {
+    pub fn call(&self, method: Method, path: &str) -> Call {
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
         let api = &self.addresses.apis[number % self.addresses.apis.len()];
-        let mut request = self.http.request(method.clone(), format!("{api}{path}"));
-        if let Some(key) = &self.key {
-            request = request.header(AUTHORIZATION, format!("Bearer {key}"));
-        }
-        Call {
-            contract: &self.contract,
+        let call = Call {
+            contract: self.contract.clone(),
+            router: self.router.clone(),
+            request: self.http.request(method.clone(), format!("{api}{path}")),
             method,
             path: path.to_owned(),
-            request,
+        };
+        match &self.key {
+            Some(key) => call.key(key),
+            None => call,
         }
     }
 
@@ -140,42 +161,73 @@ impl Client {
     /// Like `get`, but retries after a 503, as clients should. Only for searches: other reads of a system at
     /// rest must succeed immediately.
     pub async fn read(&self, path: &str) -> Response {
-        eventually(
-            SEARCH_TIMEOUT,
-            || self.get(path),
-            |response| response.status != 503,
-        )
-        .await
+        self.get_until(path, |read| read.status != 503).await
+    }
+
+    /// Repeats `get` until the response meets the condition.
+    #[track_caller]
+    pub fn get_until(
+        &self,
+        path: &str,
+        condition: impl Fn(&Response) -> bool,
+    ) -> impl Future<Output = Response> {
+        eventually(CATCH_UP_TIMEOUT, || self.get(path), condition)
     }
 
     pub async fn post(&self, path: &str, body: Value) -> Response {
-        self.call(Method::POST, path).json(&body).send().await
+        self.call(Method::POST, path).json(body).send().await
     }
 
     pub async fn patch(&self, path: &str, body: Value) -> Response {
-        self.call(Method::PATCH, path).json(&body).send().await
+        self.call(Method::PATCH, path).json(body).send().await
     }
 
     pub async fn put(&self, path: &str, body: Value) -> Response {
-        self.call(Method::PUT, path).json(&body).send().await
+        self.call(Method::PUT, path).json(body).send().await
     }
 
     pub async fn delete(&self, path: &str) -> Response {
         self.call(Method::DELETE, path).send().await
     }
 
-    /// Reads all pages of a list by following their `Link` headers.
-    pub async fn list(&self, path: &str) -> Vec<Value> {
-        let mut all = Vec::new();
+    /// Reads all pages of a list or of a search, by following their `Link` headers.
+    pub async fn pages(&self, path: &str) -> Vec<Response> {
+        let is_search = path.contains("/search?");
+        let mut pages = Vec::new();
         let mut next = Some(path.to_owned());
         while let Some(path) = next {
-            let page = self.get(&path).await.expect(200);
-            let data = page.body["data"].as_array().expect("a list has data");
-            all.extend(data.iter().cloned());
+            let page = self.get_until(&path, |page| !is_search || page.status != 503);
+            let page = page.await.expect(200);
             next = page.next_link();
+            pages.push(page);
         }
-        all
+        pages
     }
+
+    /// The objects on all pages of a list.
+    pub async fn list(&self, path: &str) -> Vec<Value> {
+        let data = |page: Response| page.body["data"].as_array().cloned();
+        let pages = self.pages(path).await.into_iter();
+        pages
+            .flat_map(|page| data(page).expect("a list has data"))
+            .collect()
+    }
+
+    /// The numbers on each page of a list or of a search.
+    pub async fn numbers(&self, path: &str) -> Vec<Vec<u64>> {
+        let pages = self.pages(path).await;
+        pages.iter().map(Response::numbers).collect()
+    }
+}
+
+fn http() -> reqwest::Client {
+    crate::http::builder()
+        .timeout(TIMEOUT)
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .tcp_nodelay(true)
+        .redirect(redirect::Policy::none())
+        .build()
+        .expect("a client for plain HTTP can be built")
 }
 
 async fn document_of(http: &reqwest::Client, addresses: &Addresses) -> Value {
@@ -185,159 +237,4 @@ async fn document_of(http: &reqwest::Client, addresses: &Addresses) -> Value {
         .await;
     let document = response.expect("the system answers").json().await;
     document.expect("the document is JSON")
-}
-
-/// A request that has not been sent yet.
-pub struct Call<'a> {
-    contract: &'a Contract,
-    method: Method,
-    path: String,
-    request: reqwest::RequestBuilder,
-}
-
-impl Call<'_> {
-    pub fn json(self, body: &Value) -> Self {
-        self.raw("application/json", body.to_string())
-    }
-
-    pub fn raw(mut self, media: &str, body: impl Into<Vec<u8>>) -> Self {
-        self.request = self.request.header(CONTENT_TYPE, media).body(body.into());
-        self
-    }
-
-    pub fn header(mut self, name: &str, value: &str) -> Self {
-        self.request = self.request.header(name, value);
-        self
-    }
-
-    pub fn idempotency_key(self, key: &str) -> Self {
-        self.header("Idempotency-Key", key)
-    }
-
-    /// Adds the header `Prefer: wait=N`.
-    pub fn wait(self, seconds: u8) -> Self {
-        self.header("Prefer", &format!("wait={seconds}"))
-    }
-
-    /// Sends the request for a stream of events. Its response is not checked, and ends after `TIMEOUT` at the latest.
-    pub async fn open_stream(self) -> reqwest::Result<reqwest::Response> {
-        self.header("Accept", "text/event-stream")
-            .request
-            .send()
-            .await
-    }
-
-    /// Panics if the system does not answer, or if the response violates the contract.
-    pub async fn send(self) -> Response {
-        let request = format!("{} {}", self.method, self.path);
-        match self.try_send().await {
-            Ok(response) => response,
-            Err(error) => panic!("{request}: {error:?}"),
-        }
-    }
-
-    /// Like `send`, but returns an error if the system does not answer.
-    pub async fn try_send(self) -> reqwest::Result<Response> {
-        let Self {
-            contract,
-            method,
-            path,
-            request,
-        } = self;
-        let received = request.send().await?;
-        let (status, headers) = (received.status().as_u16(), received.headers().clone());
-        let text = received.text().await?;
-        let response = Response {
-            status,
-            headers,
-            body: serde_json::from_str(&text).unwrap_or_default(),
-            text,
-        };
-        let faults = contract.faults(&method, &path, &response);
-        assert!(
-            faults.is_empty(),
-            "{method} {path}: {faults:?} in {response:?}"
-        );
-        Ok(response)
-    }
-}
-
-#[derive(Clone, Debug)]
-pub struct Response {
-    pub status: u16,
-    pub headers: HeaderMap,
-    /// `Null` if the body is not JSON.
-    pub body: Value,
-    pub text: String,
-}
-
-impl Response {
-    /// Panics on another status.
-    #[track_caller]
-    pub fn expect(self, status: u16) -> Self {
-        assert_eq!(self.status, status, "{self:?}");
-        self
-    }
-
-    /// Panics unless these are problem details of the type that ends in `slug`.
-    #[track_caller]
-    pub fn problem(self, status: u16, slug: &str) -> Self {
-        let response = self.expect(status);
-        assert_eq!(response.problem_slug(), Some(slug), "{response:?}");
-        response
-    }
-
-    /// Panics unless this is a 400 whose errors name exactly these fields.
-    #[track_caller]
-    pub fn expect_invalid_fields(self, fields: &[&str]) -> Self {
-        let response = self.problem(400, "invalid-request");
-        let errors = response.body["errors"].as_array();
-        let invalid: Vec<&str> = errors
-            .expect("problem details have errors")
-            .iter()
-            .filter_map(|error| error["field"].as_str())
-            .collect();
-        assert_eq!(invalid, fields, "{response:?}");
-        response
-    }
-
-    /// The type of the problem details, without its prefix. `None` if the response has no problem details.
-    pub fn problem_slug(&self) -> Option<&str> {
-        let problem_type = self.body["type"].as_str()?;
-        problem_type.strip_prefix("urn:chatsystem:problem:")
-    }
-
-    /// The value of a header. Empty if the response does not have it.
-    pub fn header(&self, name: &str) -> &str {
-        let value = self.headers.get(name);
-        value.map_or("", |value| value.to_str().unwrap_or("(not text)"))
-    }
-
-    #[track_caller]
-    pub fn location(&self) -> String {
-        assert_ne!(self.header("location"), "", "{self:?}");
-        self.header("location").to_owned()
-    }
-
-    pub fn replayed(&self) -> bool {
-        self.header("idempotent-replayed") == "true"
-    }
-
-    /// Path and query of the next page.
-    pub fn next_link(&self) -> Option<String> {
-        let target = self.header("link").strip_prefix('<')?;
-        target.strip_suffix(">; rel=\"next\"").map(str::to_owned)
-    }
-
-    #[track_caller]
-    pub fn number(&self) -> u64 {
-        self.body["number"]
-            .as_u64()
-            .expect("the response has a number")
-    }
-
-    #[track_caller]
-    pub fn id(&self) -> &str {
-        self.body["id"].as_str().expect("the response has an id")
-    }
 }

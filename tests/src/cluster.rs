@@ -11,6 +11,7 @@ mod servers;
 use crate::addresses::Addresses;
 use crate::collector;
 use crate::eventually::eventually;
+use crate::http::http;
 use crate::process::{Process, built};
 use crate::program::ADMIN_KEY;
 use crate::queues::Queues;
@@ -20,7 +21,6 @@ pub use member::Role;
 use namespace::Namespace;
 pub use private_servers::PrivateServers;
 pub use servers::Database;
-pub use servers::http;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -414,7 +414,7 @@ impl Drop for Cluster {
 
 /// Waits until the process with this admin address is ready. Panics after `timeout`.
 pub(crate) async fn wait_until_ready(admin: &str, timeout: Duration) {
-    let http = http().expect("a client for plain HTTP can be built");
+    let http = http();
     let readiness = async || {
         let response = http.get(format!("{admin}/readyz?verbose")).send().await;
         match response {

@@ -2,7 +2,7 @@
 //! allows: a status, a header or a field that it does not describe is a fault, and so is an error that is
 //! not problem details (RFC 9457).
 
-use crate::client::Response;
+use crate::response::Response;
 use jsonschema::Validator;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
@@ -12,9 +12,8 @@ use std::sync::Arc;
 
 const BASE: &str = "/api/v1";
 const PROBLEM: &str = "application/problem+json";
-/// Standard headers, which the document does not have to describe.
-const STANDARD_HEADERS: [&str; 9] = [
-    "access-control-expose-headers",
+/// Standard headers, which the document does not have to describe, like those of CORS.
+const STANDARD_HEADERS: [&str; 8] = [
     "allow",
     "cache-control",
     "connection",
@@ -28,8 +27,13 @@ const STANDARD_HEADERS: [&str; 9] = [
 /// All responses that the document describes, by path, method and status.
 pub struct Contract {
     routes: Vec<Route>,
-    problem: Arc<Validator>,
+    problem: Arc<Schema>,
+    /// A path below this prefix is checked like the path without it.
+    prefix: &'static str,
 }
+
+/// A schema that can refer to the components of the document.
+pub struct Schema(Validator);
 
 struct Route {
     template: String,
@@ -40,17 +44,17 @@ struct Route {
 struct ResponseSchema {
     headers: HashSet<String>,
     /// The schema of the body, by media type. Empty: the response has no body.
-    bodies: HashMap<String, Arc<Validator>>,
+    bodies: HashMap<String, Arc<Schema>>,
 }
 
 impl Contract {
     /// Panics if the document is invalid.
     pub fn new(document: &Value) -> Self {
         let mut schemas = Schemas {
-            components: &document["components"],
+            document,
             compiled: HashMap::new(),
         };
-        let problem = schemas.validator(&json!({ "$ref": "#/components/schemas/Problem" }));
+        let problem = schemas.compile(&json!({ "$ref": "#/components/schemas/Problem" }));
         let routes = object(&document["paths"])
             .iter()
             .map(|(template, operations)| {
@@ -67,7 +71,16 @@ impl Contract {
                 }
             })
             .collect();
-        Self { routes, problem }
+        Self {
+            routes,
+            problem,
+            prefix: "",
+        }
+    }
+
+    /// The contract of a system that also serves everything below this path.
+    pub fn with_prefix(self, prefix: &'static str) -> Self {
+        Self { prefix, ..self }
     }
 
     /// Every method of every path in the document, and PUT beside each PATCH.
@@ -87,24 +100,31 @@ impl Contract {
     /// All deviations of the response from the document. Empty for a correct response.
     pub fn faults(&self, method: &Method, path: &str, response: &Response) -> Vec<String> {
         let mut faults = Vec::new();
-        for name in ["x-request-id", "traceparent", "x-content-type-options"] {
+        for name in ["x-request-id", "traceparent"] {
             if response.header(name).is_empty() {
                 faults.push(format!("the header {name} is missing"));
             }
         }
-        if response.status >= 400 {
-            self.problem_faults(response, &mut faults);
+        if response.header("x-content-type-options") != "nosniff" {
+            faults.push("the header x-content-type-options is not nosniff".to_owned());
         }
+        if response.status >= 400 {
+            self.problem_faults(method, response, &mut faults);
+        }
+        let path = path.strip_prefix(self.prefix).unwrap_or(path);
         let operations = self.route_of(path).map(|route| &route.operations);
         match operations.map(|operations| operations.get(method)) {
             Some(Some(responses)) => {
                 described_faults(responses, &without_alias(path, response), &mut faults);
             }
+            Some(None) if method == Method::HEAD && response.text.is_empty() => {}
+            Some(None) if method == Method::OPTIONS && matches!(response.status, 200 | 204) => {}
             Some(None) if response.status == 405 && !response.header("allow").is_empty() => {}
             Some(None) => {
                 faults.push("the method is not described, but was not refused with 405".to_owned())
             }
-            None if response.status == 404 => {}
+            // The limits of the rate and of concurrent requests apply to every path.
+            None if matches!(response.status, 404 | 429 | 503) || is_documentation(path) => {}
             None => {
                 faults.push("the path is not described, but was not refused with 404".to_owned())
             }
@@ -112,14 +132,17 @@ impl Contract {
         faults
     }
 
-    fn problem_faults(&self, response: &Response, faults: &mut Vec<String>) {
+    fn problem_faults(&self, method: &Method, response: &Response, faults: &mut Vec<String>) {
         if response.header("content-type") != PROBLEM {
             faults.push(format!(
                 "the media type of an error is {}",
                 response.header("content-type")
             ));
         }
-        faults.extend(errors(&self.problem, &response.body));
+        if method == Method::HEAD {
+            return;
+        }
+        faults.extend(self.problem.faults(&response.body));
         if response.body["status"] != response.status {
             faults.push("the status in the body differs from the status code".to_owned());
         }
@@ -160,6 +183,11 @@ impl Contract {
     }
 }
 
+/// Whether the path is one of the web page, of Swagger UI, or that of the document.
+fn is_documentation(path: &str) -> bool {
+    matches!(path, "/" | "/openapi.json") || path.starts_with("/web/") || path.starts_with("/docs")
+}
+
 /// Under `/apps`, the response to a create has its number under a second name.
 fn without_alias<'a>(path: &str, response: &'a Response) -> Cow<'a, Response> {
     let mut response = Cow::Borrowed(response);
@@ -196,11 +224,12 @@ fn described_faults(
     };
     for name in response.headers.keys() {
         let name = name.as_str();
-        if !described.headers.contains(name) && !STANDARD_HEADERS.contains(&name) {
+        let is_standard = STANDARD_HEADERS.contains(&name) || name.starts_with("access-control-");
+        if !is_standard && !described.headers.contains(name) {
             faults.push(format!("the header {name} is not described"));
         }
     }
-    if matches!(response.status, 201) && response.header("location").is_empty() {
+    if response.status == 201 && response.header("location").is_empty() {
         faults.push("the header location is missing".to_owned());
     }
     if described.bodies.is_empty() {
@@ -210,7 +239,7 @@ fn described_faults(
         return;
     }
     match described.bodies.get(response.header("content-type")) {
-        Some(schema) => faults.extend(errors(schema, &response.body)),
+        Some(schema) => faults.extend(schema.faults(&response.body)),
         None => faults.push(format!(
             "{:?} is not a described media type",
             response.header("content-type")
@@ -220,29 +249,37 @@ fn described_faults(
 
 /// All deviations of the body of a request to a webhook from the document.
 pub fn webhook_faults(document: &Value, body: &Value) -> Vec<String> {
-    let mut schemas = Schemas {
-        components: &document["components"],
-        compiled: HashMap::new(),
-    };
     let described =
         &document["webhooks"]["events"]["post"]["requestBody"]["content"]["application/json"];
-    errors(&schemas.validator(&described["schema"]), body)
+    Schema::new(document, &described["schema"]).faults(body)
 }
 
-fn errors(schema: &Validator, body: &Value) -> Vec<String> {
-    if schema.is_valid(body) {
-        return Vec::new();
+impl Schema {
+    /// Panics if the schema is invalid.
+    pub fn new(document: &Value, schema: &Value) -> Self {
+        let mut schema = schema.clone();
+        schema["components"] = document["components"].clone();
+        let options = jsonschema::options().should_validate_formats(true);
+        let compiled = options.build(&schema);
+        Self(compiled.expect("the document's schemas are JSON Schema 2020-12"))
     }
-    let errors = schema.iter_errors(body);
-    errors
-        .map(|error| format!("{error} at {}", error.instance_path()))
-        .collect()
+
+    /// All deviations of the value from this schema.
+    pub fn faults(&self, value: &Value) -> Vec<String> {
+        if self.0.is_valid(value) {
+            return Vec::new();
+        }
+        let errors = self.0.iter_errors(value);
+        errors
+            .map(|error| format!("{error} at {}", error.instance_path()))
+            .collect()
+    }
 }
 
 /// Compiles each schema once, because most responses share their schema with others.
 struct Schemas<'a> {
-    components: &'a Value,
-    compiled: HashMap<String, Arc<Validator>>,
+    document: &'a Value,
+    compiled: HashMap<String, Arc<Schema>>,
 }
 
 impl Schemas<'_> {
@@ -264,26 +301,15 @@ impl Schemas<'_> {
             headers: headers.keys().map(|name| name.to_lowercase()).collect(),
             bodies: bodies
                 .iter()
-                .map(|(media, content)| (media.clone(), self.validator(&content["schema"])))
+                .map(|(media, content)| (media.clone(), self.compile(&content["schema"])))
                 .collect(),
         }
     }
 
-    fn validator(&mut self, schema: &Value) -> Arc<Validator> {
-        let components = self.components;
-        let compile = || {
-            let mut document = schema.clone();
-            document["components"] = components.clone();
-            let compiled = jsonschema::options()
-                .should_validate_formats(true)
-                .build(&document);
-            Arc::new(compiled.expect("the document's schemas are JSON Schema 2020-12"))
-        };
-        let compiled = self
-            .compiled
-            .entry(schema.to_string())
-            .or_insert_with(compile);
-        Arc::clone(compiled)
+    fn compile(&mut self, schema: &Value) -> Arc<Schema> {
+        let compiled = self.compiled.entry(schema.to_string());
+        let compile = || Arc::new(Schema::new(self.document, schema));
+        compiled.or_insert_with(compile).clone()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reads the rules and dashboards in `dashboards/`, which the charts install.
 
-use crate::kubernetes::repository;
+use crate::repository::repository;
 use serde_json::Value;
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};

@@ -5,11 +5,12 @@ mod install;
 mod rollout;
 
 pub use children::Children;
-pub use install::{fetched, repository};
+pub use install::fetched;
 pub use rollout::DEPLOYMENTS;
 
 use crate::addresses::Addresses;
 use crate::eventually::eventually;
+use crate::repository::repository;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -4,7 +4,8 @@
 //! create with an idempotency key is retried until its result is certain.
 
 use crate::checker::{Invocation, Operation, OperationResult, Scope};
-use crate::client::{Call, Client, Response};
+use crate::client::{Call, Client};
+use crate::response::Response;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use reqwest::Method;
@@ -114,7 +115,7 @@ impl Load {
                 let invoked_at = self.now();
                 let request = client
                     .call(Method::POST, &path)
-                    .json(&body_of(&scope, &invocation));
+                    .json(body_of(&scope, &invocation));
                 let result = result_of(&invocation, &request.send().await);
                 let OperationResult::Ok { number, .. } = result else {
                     panic!("the chat was not accepted: {result:?}");
@@ -391,18 +392,13 @@ impl Writer {
     }
 }
 
-fn request<'a>(
-    client: &'a Client,
-    scope: &Scope,
-    number: Option<u64>,
-    invocation: &Invocation,
-) -> Call<'a> {
+fn request(client: &Client, scope: &Scope, number: Option<u64>, invocation: &Invocation) -> Call {
     let path = path_of(scope, number);
     match invocation {
         Invocation::Create { key, .. } => {
             let call = client
                 .call(Method::POST, &path)
-                .json(&body_of(scope, invocation));
+                .json(body_of(scope, invocation));
             match key {
                 Some(key) => call.idempotency_key(key),
                 None => call,
@@ -410,7 +406,7 @@ fn request<'a>(
         }
         Invocation::Edit { .. } => client
             .call(Method::PATCH, &path)
-            .json(&body_of(scope, invocation)),
+            .json(body_of(scope, invocation)),
         Invocation::Delete { .. } => client.call(Method::DELETE, &path),
         Invocation::Read { .. } => client.call(Method::GET, &path),
         Invocation::Count => client.call(Method::GET, &parent_of(scope)),

@@ -7,7 +7,7 @@ use crate::eventually::eventually;
 use serde_json::Value;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::time::{Duration, Instant};
 
 /// How long a process may take to stop after SIGTERM.
@@ -62,7 +62,8 @@ impl Process {
         self.signal("CONT");
     }
 
-    fn signal(&self, name: &str) {
+    /// Sends a signal, such as `INT`.
+    pub fn signal(&self, name: &str) {
         let kill = format!("kill -s {name} {}", self.child.id());
         let status = Command::new("sh").args(["-c", &kill]).status();
         assert!(status.is_ok_and(|status| status.success()), "{kill}");
@@ -127,6 +128,48 @@ impl Drop for Process {
         self.child.kill().ok();
         self.child.wait().ok();
     }
+}
+
+/// The exit code and the output of a process that has ended.
+#[derive(Debug)]
+pub struct CommandOutput {
+    pub code: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+impl From<Output> for CommandOutput {
+    fn from(output: Output) -> Self {
+        let text = |bytes| String::from_utf8(bytes).expect("the output is text");
+        Self {
+            code: output.status.code(),
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+        }
+    }
+}
+
+impl CommandOutput {
+    /// Panics on another exit code.
+    #[track_caller]
+    pub fn expect(self, code: i32) -> Self {
+        assert_eq!(self.code, Some(code), "{}\n{}", self.stdout, self.stderr);
+        self
+    }
+
+    /// Panics unless standard error contains this text.
+    #[track_caller]
+    pub fn expect_error(self, part: &str) -> Self {
+        assert!(self.stderr.contains(part), "{part:?} is not in {self:?}");
+        self
+    }
+}
+
+/// Runs a command to its end, while the other tasks of the test go on.
+pub async fn run(mut command: Command) -> CommandOutput {
+    let output = tokio::task::spawn_blocking(move || command.output()).await;
+    let output = output.expect("running a program does not panic");
+    output.expect("the program can be started").into()
 }
 
 /// The path of a program that was built before.

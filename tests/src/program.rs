@@ -14,6 +14,8 @@ pub const ADMIN_KEY: &str = "the-key-of-the-administrator";
 pub struct Program {
     process: Process,
     pub addresses: Addresses,
+    /// What it printed at its start.
+    pub banner: String,
 }
 
 impl Program {
@@ -45,6 +47,11 @@ impl Program {
     /// Sends SIGTERM, which asks the program to stop.
     pub fn terminate(&self) {
         self.process.terminate();
+    }
+
+    /// Sends SIGINT, as Ctrl-C does.
+    pub fn interrupt(&self) {
+        self.process.signal("INT");
     }
 
     /// Suspends the program with SIGSTOP. It keeps its connections.
@@ -121,5 +128,9 @@ fn spawn(command: Command, log: PathBuf) -> Program {
         admin_key: None,
         queues: None,
     };
-    Program { process, addresses }
+    Program {
+        process,
+        addresses,
+        banner: banner.join("\n"),
+    }
 }

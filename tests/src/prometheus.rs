@@ -2,6 +2,7 @@
 
 use crate::dashboards::{list, metrics_in, queries, text};
 use crate::eventually::eventually;
+use crate::http::http;
 use crate::queues::{DEAD, Message, Queues};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -24,7 +25,7 @@ impl Prometheus {
     /// `address` is a URL without a path.
     pub fn at(address: &str) -> Self {
         Self {
-            http: crate::cluster::http().expect("a client for plain HTTP can be built"),
+            http: http(),
             api: format!("{address}/api/v1"),
         }
     }

@@ -1,5 +1,6 @@
 //! The queues of a cluster, read and changed through the management API of RabbitMQ.
 
+use crate::http::http;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -133,10 +134,6 @@ impl Queues {
         statistics.retain(|queue| queue.name.starts_with("chat."));
         Some(statistics)
     }
-}
-
-fn http() -> reqwest::Client {
-    crate::cluster::http().expect("a client for plain HTTP can be built")
 }
 
 fn expect_success(response: reqwest::Result<reqwest::Response>) -> reqwest::Response {

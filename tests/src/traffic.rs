@@ -1,7 +1,8 @@
 //! Sends requests of every kind, so that all metrics of a system have data.
 
-use crate::client::{Client, Response};
+use crate::client::Client;
 use crate::eventually::eventually;
+use crate::response::Response;
 use reqwest::Method;
 use serde_json::json;
 use std::time::Duration;

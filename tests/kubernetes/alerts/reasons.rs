@@ -4,6 +4,7 @@ use super::AlertTest;
 use crate::prometheus::install_operator;
 use serde_json::{Value, json};
 use testkit::eventually::eventually;
+use testkit::http::http;
 use testkit::kubernetes::{NODES, SOON, VERSION, docker};
 use testkit::queues::{DEAD, Message};
 
@@ -128,7 +129,7 @@ impl AlertTest {
         let server = json!({ "app.kubernetes.io/name": "chat-trial", "app.kubernetes.io/component": "elasticsearch" });
         let address = self.system.node_port("e2e-search", &server, "http").await;
         let password = self.system.secret_value("chat-elasticsearch", "password");
-        let http = testkit::cluster::http().expect("a client for plain HTTP can be created");
+        let http = http();
         let settings = http.put(format!("http://{address}/chat-messages/_settings"));
         let settings = settings
             .basic_auth("elastic", Some(password))

@@ -3,10 +3,10 @@
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 use testkit::addresses::Addresses;
-use testkit::process::built;
+use testkit::process::{CommandOutput, built};
 use testkit::program::Program;
 
 /// A server on fresh data, and a directory for files.
@@ -54,13 +54,6 @@ pub(crate) struct Chatctl {
     pub(crate) url: String,
     pub(crate) token: Option<String>,
     pub(crate) key: Option<String>,
-}
-
-#[derive(Debug)]
-pub(crate) struct CommandOutput {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
 }
 
 impl Chatctl {
@@ -141,15 +134,5 @@ impl Chatctl {
 }
 
 pub(crate) fn wait(child: Child) -> CommandOutput {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = child.wait_with_output().unwrap();
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
-    CommandOutput {
-        code: status.code(),
-        stdout: text(stdout),
-        stderr: text(stderr),
-    }
+    child.wait_with_output().unwrap().into()
 }

@@ -1,7 +1,7 @@
 //! Health endpoints, and the lists across all applications.
 
 use super::{create_chat, create_message};
-use testkit::client::Client;
+use testkit::client::{Client, token_of};
 
 pub(super) async fn health_endpoints_report_ready(client: &Client) {
     let of_each = async |path: &str| client.get_admin_ports(path).await;
@@ -30,7 +30,7 @@ pub(super) async fn lists_across_applications_contain_everything_once(client: &C
     for content in ["one", "two"] {
         let chat = create_chat(client).await;
         create_message(client, &chat, content).await;
-        mine.push((token_in(&chat), content));
+        mine.push((token_of(&chat).to_owned(), content));
     }
     let applications = client.list("/api/v1/applications?per_page=3").await;
     let chats = client.list("/api/v1/chats?limit=2").await;
@@ -67,10 +67,4 @@ pub(super) async fn lists_across_applications_contain_everything_once(client: &C
         once.dedup();
         assert_eq!(once, ids(list));
     }
-}
-
-fn token_in(path: &str) -> String {
-    let mut parts = path.split('/').skip_while(|part| *part != "applications");
-    let token = parts.nth(1).expect("the path is within an application");
-    token.to_owned()
 }

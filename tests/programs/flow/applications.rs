@@ -7,9 +7,9 @@ use testkit::client::Client;
 pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) {
     let created = client.post("/api/v1/applications", json!({ "name": "flat" }));
     let created = created.await.expect(201);
-    let token = created.body["token"].as_str().expect("a token is text");
+    let token = created.string("token");
     assert_eq!(created.location(), format!("/api/v1/applications/{token}"));
-    let key = created.body["api_key"].as_str().expect("a key is text");
+    let key = created.string("api_key");
     assert!(key.starts_with("cs_"), "{key}");
     for wrapper in ["application", "app"] {
         let body = json!({ wrapper: { "name": "wrapped" } });
@@ -43,10 +43,7 @@ pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) 
         client
             .post("/api/v1/applications", wrong.clone())
             .await
-            .expect_invalid_fields(&["name"]);
-        client
-            .patch(&path, wrong)
-            .await
-            .expect_invalid_fields(&["name"]);
+            .expect_invalid(&["name"]);
+        client.patch(&path, wrong).await.expect_invalid(&["name"]);
     }
 }

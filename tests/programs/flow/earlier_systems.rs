@@ -5,8 +5,8 @@ use serde_json::Value;
 use std::process::Command;
 use testkit::addresses::Addresses;
 use testkit::eventually::eventually;
+use testkit::process::run;
 use testkit::skip::require_programs;
-use tokio::task::spawn_blocking;
 
 /// The arguments of curl, the status of the response, and a part of its JSON. `$TOKEN` is that of the last application.
 #[rustfmt::skip]
@@ -92,12 +92,7 @@ async fn curl(addresses: &Addresses, token: &str, arguments: &str) -> (u16, Valu
         .env("KEY", addresses.admin_key.as_deref().unwrap_or("none"))
         .env("JSON", "Content-Type: application/json")
         .env("TOKEN", token);
-    let output = spawn_blocking(move || command.output()).await;
-    let output = output
-        .expect("running curl does not panic")
-        .expect("bash can be started");
-    assert!(output.status.success(), "{arguments}: {output:?}");
-    let printed = String::from_utf8_lossy(&output.stdout);
+    let printed = run(command).await.expect(0).stdout;
     let (body, status) = printed.rsplit_once('\n').expect("curl prints the status");
     (
         status.parse().expect("a status is a number"),

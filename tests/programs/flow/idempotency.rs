@@ -1,13 +1,10 @@
 //! Idempotency keys: a request that is repeated with the same key changes nothing.
 
-use super::{
-    count, create_application, create_chat, create_message, read_revision, read_when_stored,
-    send_with_key,
-};
+use super::{count, create_chat, create_message, send_with_key};
 use futures::future::join_all;
 use reqwest::Method;
 use serde_json::json;
-use testkit::client::Client;
+use testkit::client::{Client, token_of};
 
 pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     let chat = create_chat(client).await;
@@ -30,14 +27,14 @@ pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     assert_eq!(again.expect(201).number(), first.number());
     send("key one", "different")
         .await
-        .problem(422, "idempotency-mismatch");
+        .expect_problem(422, "idempotency-mismatch");
     assert_eq!(send("key two", "same").await.expect(201).number(), 2);
     for wrong in ["", "ümlaut", &"x".repeat(256)] {
         send(wrong, "same")
             .await
-            .expect_invalid_fields(&["Idempotency-Key"]);
+            .expect_invalid(&["Idempotency-Key"]);
     }
-    read_when_stored(client, &format!("{messages}/2")).await;
+    client.read_when_stored(&format!("{messages}/2")).await;
     assert_eq!(count(client, &chat, "messages_count").await, 2);
 
     // In another chat, the same key is a different one.
@@ -48,18 +45,15 @@ pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
 
     // The key still belongs to the message after it is deleted.
     client.delete(&first.location()).await.expect(202);
-    super::wait_until_deleted(client, &first.location()).await;
+    client.wait_until_deleted(&first.location()).await;
     let again = send("key one", "same").await.expect(201);
     assert_eq!((again.number(), again.replayed()), (1, true));
     assert_eq!(count(client, &chat, "messages_count").await, 1);
 }
 
 pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
-    let application = create_application(client).await;
-    let unique = application
-        .rsplit('/')
-        .next()
-        .expect("split gives one part");
+    let application = client.create_application().await;
+    let unique = token_of(&application);
 
     let body = json!({ "name": "keyed" });
     let create = async |body| send_with_key(client, Method::POST, "/apps", unique, body).await;
@@ -72,7 +66,7 @@ pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
     assert_eq!(again.body["token"], first.body["token"]);
     create(&json!({ "name": "other" }))
         .await
-        .problem(422, "idempotency-mismatch");
+        .expect_problem(422, "idempotency-mismatch");
 
     let chats = format!("{application}/chats");
     let create = async |body| send_with_key(client, Method::POST, &chats, "chat", body).await;
@@ -84,8 +78,8 @@ pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
     );
     create(&json!({ "name": "other" }))
         .await
-        .problem(422, "idempotency-mismatch");
-    read_when_stored(client, &chat.location()).await;
+        .expect_problem(422, "idempotency-mismatch");
+    client.read_when_stored(&chat.location()).await;
     assert_eq!(count(client, &application, "chats_count").await, 1);
 
     let message = create_message(client, &chat.location(), "first").await;
@@ -99,8 +93,10 @@ pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
         (again.body.clone(), again.replayed()),
         (edited.body.clone(), true)
     );
-    edit("third").await.problem(422, "idempotency-mismatch");
-    let shown = read_revision(client, &message, &edited.body["rev"]).await;
+    edit("third")
+        .await
+        .expect_problem(422, "idempotency-mismatch");
+    let shown = client.read_revision(&message, &edited.body["rev"]).await;
     assert_eq!(shown["content"], "second");
 }
 
@@ -114,7 +110,7 @@ pub(super) async fn concurrent_requests_with_one_key_create_one_message(client: 
     let (mut accepted, mut replayed) = (0, 0);
     for response in responses {
         if response.status == 409 {
-            response.problem(409, "in-flight");
+            response.expect_problem(409, "in-flight");
             continue;
         }
         let response = response.expect(201);
@@ -123,9 +119,9 @@ pub(super) async fn concurrent_requests_with_one_key_create_one_message(client: 
         replayed += u32::from(response.replayed());
     }
     assert_eq!(accepted - replayed, 1, "exactly one request created it");
-    read_when_stored(client, &format!("{messages}/1")).await;
+    client.read_when_stored(&format!("{messages}/1")).await;
     assert_eq!(count(client, &chat, "messages_count").await, 1);
     // The other requests used no number, so the next message has number 2.
     create_message(client, &chat, "next").await;
-    read_when_stored(client, &format!("{messages}/2")).await;
+    client.read_when_stored(&format!("{messages}/2")).await;
 }

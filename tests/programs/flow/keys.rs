@@ -10,48 +10,47 @@ pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
             .post("/api/v1/applications", json!({ "name": name }))
             .await;
         let created = created.expect(201);
-        let key = created.body["api_key"]
-            .as_str()
-            .expect("a key is text")
-            .to_owned();
+        let key = created.string("api_key").to_owned();
         (created.location(), key)
     };
     let (application, first_key) = create("mine").await;
     let (foreign, foreign_key) = create("theirs").await;
-    let own = admin.with_key(Some(&first_key));
+    let own = admin.with_key(&first_key);
     own.get(&application).await.expect(200);
-    own.get(&foreign).await.problem(401, "unauthenticated");
+    own.get(&foreign)
+        .await
+        .expect_problem(401, "unauthenticated");
     for path in ["/api/v1/applications", "/api/v1/chats", "/api/v1/messages"] {
-        own.get(path).await.problem(403, "forbidden");
+        own.get(path).await.expect_problem(403, "forbidden");
         admin
-            .with_key(None)
+            .without_key()
             .get(path)
             .await
-            .problem(401, "unauthenticated");
+            .expect_problem(401, "unauthenticated");
     }
     let create = own
         .post("/api/v1/applications", json!({ "name": "not by me" }))
         .await;
-    create.problem(403, "forbidden");
+    create.expect_problem(403, "forbidden");
     for wrong in [
-        None,
-        Some("nonsense"),
-        Some(foreign_key.as_str()),
-        Some(&first_key[..20]),
+        admin.without_key(),
+        admin.with_key("nonsense"),
+        admin.with_key(&foreign_key),
+        admin.with_key(&first_key[..20]),
     ] {
-        let refused = admin.with_key(wrong).get(&application).await;
+        let refused = wrong.get(&application).await;
         assert!(!refused.header("www-authenticate").is_empty());
-        refused.problem(401, "unauthenticated");
+        refused.expect_problem(401, "unauthenticated");
     }
 
     let keys = format!("{application}/keys");
     let rotated = own.call(Method::POST, &keys).send().await.expect(201);
-    let second_key = rotated.body["api_key"].as_str().expect("a key is text");
+    let second_key = rotated.string("api_key");
     own.call(Method::POST, &keys)
         .send()
         .await
-        .expect_invalid_fields(&["keys"]);
-    let new = admin.with_key(Some(second_key));
+        .expect_invalid(&["keys"]);
+    let new = admin.with_key(second_key);
     let listed = new.get(&keys).await.expect(200);
     assert_eq!(listed.body["data"].as_array().map(Vec::len), Some(2));
     for key in [first_key.as_str(), second_key] {
@@ -62,7 +61,9 @@ pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
 
     let first_id = first_key.split('_').nth(1).expect("a key has an id");
     new.delete(&format!("{keys}/{first_id}")).await.expect(204);
-    own.get(&application).await.problem(401, "unauthenticated");
+    own.get(&application)
+        .await
+        .expect_problem(401, "unauthenticated");
     new.get(&application).await.expect(200);
     new.call(Method::POST, &keys).send().await.expect(201);
 }

@@ -1,8 +1,6 @@
 //! Lists: cursors, the header `Link`, and deleted objects.
 
-use super::{
-    create_application, create_chat, create_message, numbers, read_when_stored, wait_until_deleted,
-};
+use super::{create_chat, create_message};
 use serde_json::json;
 use testkit::client::Client;
 
@@ -19,7 +17,7 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
         assert_eq!(message, format!("{messages}/{number}"));
     }
     let page = client.get(&format!("{messages}?limit=3")).await.expect(200);
-    assert_eq!(numbers(&page.body["data"]), [1, 2, 3]);
+    assert_eq!(page.numbers(), [1, 2, 3]);
     assert_eq!(page.body["next"], 3);
     assert_eq!(
         page.next_link(),
@@ -29,7 +27,7 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
         .get(&format!("{messages}?after=5&limit=3"))
         .await
         .expect(200);
-    assert_eq!(numbers(&last.body["data"]), [6, 7]);
+    assert_eq!(last.numbers(), [6, 7]);
     assert_eq!((&last.body["next"], last.next_link()), (&json!(null), None));
     assert_eq!(last.body["complete_through"], 7);
 
@@ -38,33 +36,29 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
         .await
         .expect(200);
     assert_eq!(
-        numbers(&before.body["data"]),
+        before.numbers(),
         [5, 6],
         "the nearest ones below 7, in ascending order"
     );
-    let mut backwards = Vec::new();
-    let mut next = Some(format!("{messages}?before=8&limit=3"));
-    while let Some(path) = next {
-        let page = client.get(&path).await.expect(200);
-        backwards.push(numbers(&page.body["data"]));
-        next = page.next_link();
-    }
+    let backwards = client
+        .numbers(&format!("{messages}?before=8&limit=3"))
+        .await;
     assert_eq!(backwards, [vec![5, 6, 7], vec![2, 3, 4], vec![1]]);
     client
         .get(&format!("{messages}?after=1&before=3"))
         .await
-        .expect_invalid_fields(&["before"]);
+        .expect_invalid(&["before"]);
     client
         .get(&format!("{messages}?limit=0"))
         .await
-        .expect_invalid_fields(&["limit"]);
+        .expect_invalid(&["limit"]);
 
     // Deleted messages are left out, and `complete_through` still goes beyond them.
     let fourth = format!("{messages}/4");
     client.delete(&fourth).await.expect(202);
-    wait_until_deleted(client, &fourth).await;
-    let all = client.list(&format!("{messages}?limit=2")).await;
-    assert_eq!(numbers(&json!(all)), [1, 2, 3, 5, 6, 7]);
+    client.wait_until_deleted(&fourth).await;
+    let pages = client.numbers(&format!("{messages}?limit=2")).await;
+    assert_eq!(pages.concat(), [1, 2, 3, 5, 6, 7]);
     let page = client.get(&messages).await.expect(200);
     assert_eq!(page.body["complete_through"], 7);
     let gaps = client.get(&format!("{chat}/gaps")).await.expect(200);
@@ -76,7 +70,7 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
 }
 
 pub(super) async fn chats_are_listed_in_pages(client: &Client) {
-    let application = create_application(client).await;
+    let application = client.create_application().await;
     let chats = format!("{application}/chats");
     for number in 1..=5 {
         let created = client
@@ -84,14 +78,14 @@ pub(super) async fn chats_are_listed_in_pages(client: &Client) {
             .await;
         let created = created.expect(201);
         assert_eq!(created.number(), number);
-        read_when_stored(client, &created.location()).await;
+        client.read_when_stored(&created.location()).await;
     }
     let page = client.get(&format!("{chats}?limit=2")).await.expect(200);
-    assert_eq!(numbers(&page.body["data"]), [1, 2]);
+    assert_eq!(page.numbers(), [1, 2]);
     assert_eq!(page.next_link(), Some(format!("{chats}?after=2&limit=2")));
     client.delete(&format!("{chats}/3")).await.expect(202);
-    wait_until_deleted(client, &format!("{chats}/3")).await;
-    let all = client.list(&format!("{chats}?limit=2")).await;
-    assert_eq!(numbers(&json!(all)), [1, 2, 4, 5]);
+    client.wait_until_deleted(&format!("{chats}/3")).await;
+    let pages = client.numbers(&format!("{chats}?limit=2")).await;
+    assert_eq!(pages.concat(), [1, 2, 4, 5]);
     assert_eq!(super::count(client, &application, "chats_count").await, 4);
 }

@@ -1,20 +1,15 @@
 //! Messages are accepted, read, edited and deleted, with exact counts after every step.
 
-use super::{
-    count, create_application, create_chat, create_message, read_revision, read_when_stored,
-    wait_until_deleted,
-};
+use super::{count, create_chat, create_message};
 use futures::future::join_all;
 use reqwest::Method;
 use serde_json::json;
-use testkit::client::{Client, Response};
+use testkit::client::{Client, token_of};
+use testkit::response::Response;
 
 pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
-    let application = create_application(client).await;
-    let token = application
-        .rsplit('/')
-        .next()
-        .expect("split gives one part");
+    let application = client.create_application().await;
+    let token = token_of(&application);
     let body = json!({ "chat": { "name": "general" } });
     let chat = client.post(&format!("{application}/chats"), body).await;
     let chat = chat.expect(201);
@@ -33,7 +28,7 @@ pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
         (first.id(), &json!("flat"))
     );
     // Another worker stores chats, so a message can be readable before its chat is.
-    read_when_stored(client, &chat.location()).await;
+    client.read_when_stored(&chat.location()).await;
     assert_eq!(count(client, &chat.location(), "messages_count").await, 1);
 
     let bodies = [
@@ -44,7 +39,7 @@ pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
     for (before, body) in (1..).zip(bodies) {
         let created = client.post(&messages, body).await.expect(201);
         assert_eq!(created.number(), before + 1);
-        read_when_stored(client, &created.location()).await;
+        client.read_when_stored(&created.location()).await;
         assert_eq!(
             count(client, &chat.location(), "messages_count").await,
             before + 1
@@ -53,24 +48,24 @@ pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
     let addressed = json!({ "application_token": token, "chat_number": 1, "content": "addressed" });
     let addressed = client.post("/messages", addressed).await.expect(201);
     assert_eq!(addressed.location(), format!("{messages}/5"));
-    let fifth = read_when_stored(client, &addressed.location()).await;
+    let fifth = client.read_when_stored(&addressed.location()).await;
     assert_eq!(fifth["content"], "addressed");
     assert_eq!(count(client, &chat.location(), "messages_count").await, 5);
     assert_eq!(count(client, &application, "chats_count").await, 1);
 
     for unused in [6, 1_000_000] {
         let missing = client.get(&format!("{messages}/{unused}")).await;
-        missing.problem(404, "not-found");
+        missing.expect_problem(404, "not-found");
     }
     let refused = client.post(&messages, json!({ "content": "" })).await;
-    refused.expect_invalid_fields(&["content"]);
+    refused.expect_invalid(&["content"]);
     assert_eq!(count(client, &chat.location(), "messages_count").await, 5);
 }
 
 pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
     let chat = create_chat(client).await;
     let path = create_message(client, &chat, "before").await;
-    let created = read_when_stored(client, &path).await;
+    let created = client.read_when_stored(&path).await;
 
     let edited = client
         .patch(&path, json!({ "content": "after" }))
@@ -79,7 +74,7 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
     assert_eq!((edited.number(), &edited.body["id"]), (1, &created["id"]));
     assert_eq!(edited.location(), path);
     let mut expected = created.clone();
-    let shown = read_revision(client, &path, &edited.body["rev"]).await;
+    let shown = client.read_revision(&path, &edited.body["rev"]).await;
     expected["content"] = json!("after");
     expected["rev"] = edited.body["rev"].clone();
     expected["updated_at"] = shown["updated_at"].clone();
@@ -87,7 +82,7 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
 
     let put = json!({ "message": { "metadata": { "mood": "good" } } });
     let put = client.put(&path, put).await.expect(202);
-    let shown = read_revision(client, &path, &put.body["rev"]).await;
+    let shown = client.read_revision(&path, &put.body["rev"]).await;
     assert_eq!(
         shown["content"], "after",
         "a field that is not sent keeps its value"
@@ -96,23 +91,23 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
     client
         .patch(&path, json!({}))
         .await
-        .expect_invalid_fields(&["(body)"]);
+        .expect_invalid(&["(body)"]);
     assert_eq!(count(client, &chat, "messages_count").await, 1);
 
     let other = create_message(client, &chat, "other").await;
     assert_eq!(count(client, &chat, "messages_count").await, 2);
     let deleted = client.delete(&path).await.expect(202);
     assert_eq!(deleted.body["id"], created["id"]);
-    wait_until_deleted(client, &path).await;
+    client.wait_until_deleted(&path).await;
     assert_eq!(count(client, &chat, "messages_count").await, 1);
-    client.delete(&path).await.problem(410, "gone");
+    client.delete(&path).await.expect_problem(410, "gone");
     client
         .patch(&path, json!({ "content": "too late" }))
         .await
-        .problem(410, "gone");
+        .expect_problem(410, "gone");
     let status = client.get(&format!("{path}/status")).await.expect(200);
     assert_eq!(status.body["status"], "deleted");
-    read_when_stored(client, &other).await;
+    client.read_when_stored(&other).await;
     // The number of a deleted message is not reused.
     let next = create_message(client, &chat, "next").await;
     assert_eq!(next, format!("{chat}/messages/3"));
@@ -129,7 +124,7 @@ pub(super) async fn messages_keep_every_field(client: &Client) {
         .post(&format!("{chat}/messages"), body)
         .await
         .expect(201);
-    let shown = read_when_stored(client, &created.location()).await;
+    let shown = client.read_when_stored(&created.location()).await;
     let expected = json!({
         "number": 1, "id": created.id(), "chat_number": 1, "content": " kept as it is \n", "author": "ada",
         "metadata": { "a": [1, 2.5, null, { "b": "c" }] }, "reply_to": 77, "rev": 0,
@@ -139,26 +134,19 @@ pub(super) async fn messages_keep_every_field(client: &Client) {
     let emptied = client
         .patch(&created.location(), json!({ "metadata": null }))
         .await;
-    let shown = read_revision(
-        client,
-        &created.location(),
-        &emptied.expect(202).body["rev"],
-    )
-    .await;
+    let shown = client
+        .read_revision(&created.location(), &emptied.expect(202).body["rev"])
+        .await;
     assert!(shown["metadata"].is_null());
     let future = json!({ "content": "x", "created_at": "2999-01-01T00:00:00Z" });
     let refused = client.post(&format!("{chat}/messages"), future).await;
-    refused.expect_invalid_fields(&["created_at"]);
+    refused.expect_invalid(&["created_at"]);
 }
 
 pub(super) async fn of_edits_with_the_same_etag_exactly_one_is_applied(client: &Client) {
     let chat = create_chat(client).await;
     let create = client.call(Method::POST, &format!("{chat}/messages"));
-    let created = create
-        .json(&json!({ "content": "a" }))
-        .wait(10)
-        .send()
-        .await;
+    let created = create.json(json!({ "content": "a" })).wait(10).send().await;
     let created = created.expect(201);
     assert_eq!(created.body["content"], "a", "it is stored");
     let path = created.location();
@@ -166,7 +154,7 @@ pub(super) async fn of_edits_with_the_same_etag_exactly_one_is_applied(client: &
     for round in 0..5 {
         let edits = (0..4).map(|writer| {
             let edit = client.call(Method::PATCH, &path).header("If-Match", &etag);
-            edit.json(&json!({ "content": format!("{writer} in {round}") }))
+            edit.json(json!({ "content": format!("{writer} in {round}") }))
                 .send()
         });
         let (applied, refused): (Vec<Response>, Vec<Response>) = join_all(edits)
@@ -177,7 +165,7 @@ pub(super) async fn of_edits_with_the_same_etag_exactly_one_is_applied(client: &
             panic!("{applied:?} were applied, {refused:?} were refused");
         };
         for refused in refused {
-            refused.problem(412, "precondition-failed");
+            refused.expect_problem(412, "precondition-failed");
         }
         assert_eq!(client.get(&path).await.expect(200).body, applied.body);
         applied.header("etag").clone_into(&mut etag);
@@ -187,5 +175,5 @@ pub(super) async fn of_edits_with_the_same_etag_exactly_one_is_applied(client: &
     assert_eq!(unchanged.expect(304).header("etag"), etag);
     let delete = client.call(Method::DELETE, &path).wait(10);
     delete.send().await.expect(204);
-    client.get(&path).await.problem(410, "gone");
+    client.get(&path).await.expect_problem(410, "gone");
 }

@@ -1,16 +1,13 @@
 //! Search: words, typos, prefixes, phrases, exclusions, filters and pages.
 
-use super::{
-    create_chat, create_message, found_numbers, read_revision, search_messages, wait_until_deleted,
-    wait_until_searchable,
-};
+use super::{create_chat, create_message, found_numbers, search_messages};
 use serde_json::json;
-use testkit::client::Client;
+use testkit::client::{Client, application_of};
 use testkit::eventually::eventually;
 
 pub(super) async fn search_finds_words(client: &Client) {
     let chat = create_chat(client).await;
-    let application = chat.strip_suffix("/chats/1").expect("it is the first chat");
+    let application = application_of(&chat);
     let contents = [
         "The kernel panicked at midnight",
         "A kernel does not panic; people <b>do</b>",
@@ -19,7 +16,7 @@ pub(super) async fn search_finds_words(client: &Client) {
     ];
     for content in contents {
         let message = create_message(client, &chat, content).await;
-        let status = wait_until_searchable(client, &message).await;
+        let status = client.wait_until_searchable(&message).await;
         assert_eq!(
             (&status["status"], &status["rev"]),
             (&json!("stored"), &json!(0))
@@ -82,12 +79,14 @@ pub(super) async fn search_finds_words(client: &Client) {
 pub(super) async fn search_follows_edits_and_deletes(client: &Client) {
     let chat = create_chat(client).await;
     let message = create_message(client, &chat, "caterpillar").await;
-    wait_until_searchable(client, &message).await;
+    client.wait_until_searchable(&message).await;
     let edited = client
         .patch(&message, json!({ "content": "butterfly" }))
         .await;
-    read_revision(client, &message, &edited.expect(202).body["rev"]).await;
-    wait_until_searchable(client, &message).await;
+    client
+        .read_revision(&message, &edited.expect(202).body["rev"])
+        .await;
+    client.wait_until_searchable(&message).await;
     assert_eq!(
         found_numbers(client, &chat, &[("query", "butterfly")]).await,
         [1]
@@ -97,7 +96,7 @@ pub(super) async fn search_follows_edits_and_deletes(client: &Client) {
         [0; 0]
     );
     client.delete(&message).await.expect(202);
-    wait_until_deleted(client, &message).await;
+    client.wait_until_deleted(&message).await;
     // A deleted message is not found, even if the index still contains it.
     assert_eq!(
         found_numbers(client, &chat, &[("query", "butterfly")]).await,
@@ -118,8 +117,8 @@ pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {
     }
     for number in 1..=5 {
         let message = format!("{chat}/messages/{number}");
-        super::read_when_stored(client, &message).await;
-        wait_until_searchable(client, &message).await;
+        client.read_when_stored(&message).await;
+        client.wait_until_searchable(&message).await;
     }
     assert_eq!(last, format!("{chat}/messages/5"));
     let report = ("query", "report");
@@ -151,16 +150,16 @@ pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {
         &[report, by_number, ("per_page", "2"), ("page", "2")],
     )
     .await;
-    assert_eq!(super::numbers(&page.body["messages"]), [3, 4]);
+    assert_eq!(page.numbers(), [3, 4]);
     let totals = ["total", "total_pages", "page", "per_page"].map(|name| page.body[name].as_u64());
     assert_eq!(totals, [Some(5), Some(3), Some(2), Some(2)]);
     assert_eq!(page.body["total_capped"], false);
     let next = page.next_link().expect("there is a third page");
     let third = client.read(&next).await.expect(200);
-    assert_eq!(super::numbers(&third.body["messages"]), [5]);
+    assert_eq!(third.numbers(), [5]);
     assert_eq!(third.next_link(), None);
     let too_deep = format!("{chat}/messages/search?query=report&page=11&per_page=100");
-    client.get(&too_deep).await.expect_invalid_fields(&["page"]);
+    client.get(&too_deep).await.expect_invalid(&["page"]);
 
     // A search in another application finds none of these messages.
     let foreign = create_chat(client).await;

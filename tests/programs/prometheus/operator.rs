@@ -6,8 +6,9 @@ use std::process::Command;
 use std::time::Duration;
 use testkit::cluster::Cluster;
 use testkit::dashboards::{list, text};
-use testkit::kubernetes::{repository, run};
+use testkit::kubernetes::run;
 use testkit::process::{Process, built};
+use testkit::repository::repository;
 use tokio::task::JoinSet;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

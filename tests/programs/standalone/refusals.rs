@@ -1,100 +1,77 @@
 //! Errors that prevent a start, and their messages.
 
-use crate::standalone::process::{KEY, command, output};
 use std::net::TcpListener;
 use tempfile::tempdir;
+use testkit::process::{CommandOutput, run};
+use testkit::program::{ADMIN_KEY, command};
 
-#[test]
-fn without_keys_only_loopback_addresses_are_accepted() {
+/// Starts the program with these settings on a new directory, and waits until it ends.
+async fn start(settings: &[(&str, &str)]) -> CommandOutput {
+    let dir = tempdir().expect("a directory can be made");
+    run(command(dir.path(), settings)).await
+}
+
+#[tokio::test]
+async fn without_keys_only_loopback_addresses_are_accepted() {
     let dir = tempdir().unwrap();
     let data = dir.path().join("data");
-    let (code, stdout, stderr) = output(command(&data, &[("CHAT_LISTEN", "0.0.0.0:0")]));
-    assert_eq!((code, stdout.as_str()), (Some(2), ""));
-    assert!(
-        stderr.contains("set CHAT_AUTH_MODE=keys and CHAT_ADMIN_KEY"),
-        "{stderr}"
-    );
+    let refused = run(command(&data, &[("CHAT_LISTEN", "0.0.0.0:0")])).await;
+    let fix = "set CHAT_AUTH_MODE=keys and CHAT_ADMIN_KEY";
+    assert_eq!(refused.expect(2).expect_error(fix).stdout, "");
     assert!(!data.exists());
 }
 
-#[test]
-fn all_invalid_settings_are_reported_with_examples() {
-    let dir = tempdir().unwrap();
-    let settings = [("CHAT_NUMBER_BLOCK", "none"), ("CHAT_LOG_FORMAT", "xml")];
-    let (code, _, stderr) = output(command(dir.path(), &settings));
-    assert_eq!(code, Some(2));
-    for text in [
-        "CHAT_NUMBER_BLOCK: invalid value 'none'",
-        "for example CHAT_NUMBER_BLOCK=256",
-        "CHAT_LOG_FORMAT: invalid value 'xml'",
-        "for example CHAT_LOG_FORMAT=human",
-    ] {
-        assert!(stderr.contains(text), "{text} is missing in\n{stderr}");
-    }
+#[tokio::test]
+async fn all_invalid_settings_are_reported_with_examples() {
+    start(&[("CHAT_NUMBER_BLOCK", "none"), ("CHAT_LOG_FORMAT", "xml")])
+        .await
+        .expect(2)
+        .expect_error("CHAT_NUMBER_BLOCK: invalid value 'none'")
+        .expect_error("for example CHAT_NUMBER_BLOCK=256")
+        .expect_error("CHAT_LOG_FORMAT: invalid value 'xml'")
+        .expect_error("for example CHAT_LOG_FORMAT=human");
 }
 
-#[test]
-fn an_admin_key_must_be_valid_and_in_one_place() {
-    let dir = tempdir().unwrap();
-    let keys = ("CHAT_AUTH_MODE", "keys");
+#[tokio::test]
+async fn an_admin_key_must_be_valid_and_in_one_place() {
+    let (keys, key) = (("CHAT_AUTH_MODE", "keys"), ("CHAT_ADMIN_KEY", ADMIN_KEY));
     for (settings, problem) in [
         (
-            vec![keys, ("CHAT_ADMIN_KEY", "tell-nobody")],
+            [keys, ("CHAT_ADMIN_KEY", "tell-nobody")],
             "CHAT_ADMIN_KEY: has 11 characters; 16 are required",
         ),
         (
-            vec![keys, ("CHAT_ADMIN_KEY_FILE", "/none")],
+            [keys, ("CHAT_ADMIN_KEY_FILE", "/none")],
             "CHAT_ADMIN_KEY_FILE: invalid value '/none': cannot read the file",
         ),
         (
-            vec![
-                ("CHAT_ADMIN_KEY", KEY),
-                ("CHAT_ADMIN_KEY_FILE", "/dev/null"),
-            ],
+            [key, ("CHAT_ADMIN_KEY_FILE", "/dev/null")],
             "CHAT_ADMIN_KEY_FILE conflicts with CHAT_ADMIN_KEY: set only one",
         ),
     ] {
-        let (code, _, stderr) = output(command(dir.path(), &settings));
-        assert_eq!(code, Some(2));
-        assert!(
-            stderr.contains(problem),
-            "{problem} is missing in\n{stderr}"
-        );
-        assert!(!stderr.contains("tell-nobody"), "{stderr}");
+        let refused = start(&settings).await.expect(2).expect_error(problem);
+        assert!(!refused.stderr.contains("tell-nobody"), "{refused:?}");
     }
 }
 
-#[test]
-fn both_addresses_cannot_be_the_same() {
-    let dir = tempdir().unwrap();
+#[tokio::test]
+async fn both_addresses_cannot_be_the_same() {
     let free = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = free.local_addr().unwrap().to_string();
     drop(free);
-    let settings = [
-        ("CHAT_LISTEN", address.as_str()),
-        ("CHAT_ADMIN_LISTEN", &address),
-    ];
-    let (code, _, stderr) = output(command(dir.path(), &settings));
-    assert_eq!(code, Some(1));
-    assert!(
-        stderr.contains("set CHAT_ADMIN_LISTEN to another address"),
-        "{stderr}"
-    );
+    start(&[("CHAT_LISTEN", &address), ("CHAT_ADMIN_LISTEN", &address)])
+        .await
+        .expect(1)
+        .expect_error("set CHAT_ADMIN_LISTEN to another address");
 }
 
-#[test]
-fn the_error_for_an_address_in_use_names_its_setting() {
-    let dir = tempdir().unwrap();
+#[tokio::test]
+async fn the_error_for_an_address_in_use_names_its_setting() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let (code, _, stderr) = output(command(
-        &dir.path().join("data"),
-        &[("CHAT_LISTEN", &address)],
-    ));
-    assert_eq!(code, Some(1));
-    assert!(
-        stderr.contains(&format!("cannot listen on {address}")),
-        "{stderr}"
-    );
-    assert!(stderr.contains("CHAT_LISTEN"), "{stderr}");
+    start(&[("CHAT_LISTEN", &address)])
+        .await
+        .expect(1)
+        .expect_error(&format!("cannot listen on {address}"))
+        .expect_error("CHAT_LISTEN");
 }

@@ -1,17 +1,18 @@
 //! Failing backends: callers get the correct error, no command is executed partially, and the worker recovers
 //! without a restart.
 
-use crate::worker::system::{System, eventually, is_outcome_unknown};
+use crate::system::TIMEOUT;
+use crate::worker::system::{System, is_outcome_unknown};
 use adapters::Embedded;
 use async_trait::async_trait;
 use futures::future::join_all;
 use model::error::{Error, Result};
 use model::rows::{ExistingRows, Keys, Plan};
 use model::{ChatKey, MessageKey, Number, Uid};
-use ops::counts;
 use ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use testkit::eventually::eventually;
 
 /// A writer that can be unavailable, panics on the message "panic" and refuses the message "refuse".
 struct FaultyWriter {
@@ -184,10 +185,8 @@ async fn an_unavailable_store_is_reported_and_used_again_once_it_recovers() {
     }
     assert_eq!(chat.count().await, 1);
     unavailable.store(false, Ordering::Relaxed);
-    eventually("it is stored", || async {
-        chat.send_with_key("meanwhile", Some("key")).await.is_ok()
-    })
-    .await;
+    let send = || chat.send_with_key("meanwhile", Some("key"));
+    eventually(TIMEOUT, send, Result::is_ok).await.unwrap();
     assert_eq!(chat.count().await, 2);
     system.stop().await;
 }
@@ -202,10 +201,8 @@ async fn an_unavailable_index_delays_no_writes_and_catches_up() {
     assert_eq!(chat.search("words").await.unwrap(), [0_u64; 0]);
     unavailable.store(false, Ordering::Relaxed);
     chat.expect_to_find("words", &expected).await;
-    eventually("no rows wait for the index", || async {
-        system.embedded.dirty.is_empty()
-    })
-    .await;
+    let waiting = async || system.embedded.dirty.len();
+    eventually(TIMEOUT, waiting, |rows| *rows == 0).await;
     system.stop().await;
 }
 
@@ -264,16 +261,11 @@ async fn a_full_disk_refuses_messages_until_there_is_space_again() {
         assert_eq!(chat.count().await, stored, "messages can still be read");
         assert_eq!(chat.page(0).await.data.len() as u64, stored.min(100));
         system.embedded.set_max_pages(max_pages).await.unwrap();
-        eventually("a message is accepted", || async {
-            chat.send("space").await.is_ok()
-        })
-        .await;
+        let send = || chat.send("space");
+        eventually(TIMEOUT, send, Result::is_ok).await.unwrap();
         stored += 1;
         assert_eq!(chat.count().await, stored);
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
-            .await
-            .unwrap();
-        assert_eq!(drifts, []);
+        system.expect_exact_counts().await;
     }
     system.stop().await;
 }
@@ -319,10 +311,7 @@ async fn a_retry_returns_the_message_that_was_stored_after_its_deadline() {
     drop(permit);
     let accepted = retry.await.unwrap().unwrap();
     assert_eq!(accepted.number.get(), 1);
-    eventually("the message is counted once", || async {
-        chat.count().await == 1
-    })
-    .await;
+    eventually(TIMEOUT, || chat.count(), |count| *count == 1).await;
     assert_eq!(chat.send("the next").await.unwrap().number.get(), 2);
     assert_eq!(chat.count().await, 2);
     system.stop().await;

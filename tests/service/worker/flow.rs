@@ -1,14 +1,16 @@
 //! Normal use, through `Ops`, queue, worker, store and index.
 
-use crate::worker::system::{Chat, System, eventually, is_outcome_unknown};
+use crate::system::TIMEOUT;
+use crate::worker::system::{Chat, System, is_outcome_unknown};
 use futures::future::join_all;
 use model::command::Queue;
 use model::error::Error;
 use model::{Content, Number};
-use ops::{ChangeOptions, MessageEdit, counts};
+use ops::{ChangeOptions, MessageEdit};
 use ports::Window;
 use std::collections::BTreeSet;
 use telemetry::metrics;
+use testkit::eventually::eventually;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_accepted_message_can_be_read_immediately() {
@@ -73,10 +75,7 @@ async fn concurrent_messages_get_consecutive_numbers_and_an_exact_count() {
         after = next.get();
     }
     assert_eq!(listed, 600);
-    let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
-        .await
-        .unwrap();
-    assert_eq!(drifts, []);
+    system.expect_exact_counts().await;
     system.stop().await;
 }
 
@@ -184,12 +183,16 @@ async fn the_index_catches_up_with_creates_edits_and_deletes() {
 async fn expect_gone(system: &System, chat: &Chat) {
     let ports = &system.embedded.worker_ports;
     let app = chat.tenant.app();
-    eventually("the index contains none of its messages", || async {
-        let digests = ports.search.digests(None, 1_000).await.unwrap();
-        digests
-            .iter()
-            .all(|(key, _)| key.app != app || key.number != chat.number)
-    })
+    eventually(
+        TIMEOUT,
+        || async {
+            let digests = ports.search.digests(None, 1_000).await.unwrap();
+            digests
+                .iter()
+                .all(|(key, _)| key.app != app || key.number != chat.number)
+        },
+        |is_gone| *is_gone,
+    )
     .await;
     let messages = ports.store.all_messages(None, 1_000).await.unwrap();
     assert!(
@@ -198,8 +201,7 @@ async fn expect_gone(system: &System, chat: &Chat) {
             .iter()
             .all(|(_, message)| message.chat != chat.number)
     );
-    let (_, drifts) = counts::audit(&*ports.store, false).await.unwrap();
-    assert_eq!(drifts, []);
+    system.expect_exact_counts().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -245,17 +247,20 @@ async fn deleting_an_application_deletes_its_chats_and_messages() {
     }
     let app = chat.tenant.app();
     let ports = &system.embedded.worker_ports;
-    eventually("the index contains none of its messages", || async {
-        let digests = ports.search.digests(None, 1_000).await.unwrap();
-        digests.iter().all(|(key, _)| key.app != app)
-    })
+    eventually(
+        TIMEOUT,
+        || async {
+            let digests = ports.search.digests(None, 1_000).await.unwrap();
+            digests.iter().all(|(key, _)| key.app != app)
+        },
+        |is_gone| *is_gone,
+    )
     .await;
     assert_eq!(neighbour.count().await, 10);
     neighbour
         .expect_to_find("words", &(1..=10).collect::<Vec<_>>())
         .await;
-    let (_, drifts) = counts::audit(&*ports.store, false).await.unwrap();
-    assert_eq!(drifts, []);
+    system.expect_exact_counts().await;
     system.stop().await;
 }
 
@@ -300,7 +305,7 @@ async fn a_stop_finishes_the_published_commands() {
             tokio::spawn(async move { chat.send("just in time").await })
         })
         .collect();
-    eventually("some are stored", || async { chat.count().await > 0 }).await;
+    eventually(TIMEOUT, || chat.count(), |count| *count > 0).await;
     // Every message is answered before the stop, but rows may still wait to be indexed.
     let mut stored = Vec::new();
     for result in join_all(clients).await {

@@ -4,11 +4,12 @@
 //! A kill is simulated by dropping the tokio runtime: none of its tasks continues, and everything in memory
 //! is lost.
 
-use crate::worker::system::{Chat, System, eventually};
+use crate::system::TIMEOUT;
+use crate::worker::system::{Chat, System};
 use model::GapCause;
 use model::error::Error;
-use ops::counts;
 use std::path::Path;
+use testkit::eventually::eventually;
 
 /// One run of the program: runs `task` in its own runtime, and drops the runtime afterwards.
 fn run<T>(task: impl AsyncFnOnce() -> T) -> T {
@@ -102,10 +103,7 @@ fn a_kill_leaves_explained_gaps_and_loses_no_accepted_message() {
             "{lost:?}"
         );
         assert_eq!(chat.send("after").await.unwrap().number.get(), 769);
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
-            .await
-            .unwrap();
-        assert_eq!(drifts, []);
+        system.expect_exact_counts().await;
         system.stop().await;
     });
 }
@@ -127,7 +125,7 @@ fn a_kill_under_load_loses_no_accepted_message() {
                 }
             });
         }
-        eventually("enough is stored", || async { chat.count().await > 200 }).await;
+        eventually(TIMEOUT, || chat.count(), |count| *count > 200).await;
     });
     drop(sender);
     let accepted: Vec<_> = receiver.iter().collect();
@@ -144,10 +142,7 @@ fn a_kill_under_load_loses_no_accepted_message() {
             (accepted.len() as u64..=accepted.len() as u64 + 20).contains(&count),
             "{count}"
         );
-        let (_, drifts) = counts::audit(&*system.embedded.worker_ports.store, false)
-            .await
-            .unwrap();
-        assert_eq!(drifts, []);
+        system.expect_exact_counts().await;
         let last = chat.send("after").await.unwrap().number.get();
         let page = chat.page(last - 1).await;
         assert_eq!(page.complete_through, last);
@@ -227,12 +222,12 @@ fn an_interrupted_purge_continues_after_a_restart() {
     run(async || {
         let system = System::start(dir.path()).await;
         let ports = &system.embedded.worker_ports;
-        eventually("store and index are empty", || async {
+        let chats = async || {
             let stored = ports.store.digests(None, 10).await.unwrap();
             let indexed = ports.search.digests(None, 10).await.unwrap();
-            stored.is_empty() && indexed.is_empty()
-        })
-        .await;
+            (stored.len(), indexed.len())
+        };
+        eventually(TIMEOUT, chats, |chats| *chats == (0, 0)).await;
         assert!(matches!(
             chat.after_restart(&system).read(1).await,
             Err(Error::Gone)

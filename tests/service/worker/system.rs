@@ -1,20 +1,19 @@
 //! A complete system in one process and one directory: `Ops`, store, queue, index and worker, without HTTP.
 
+use crate::system::TIMEOUT;
 use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use model::command::Origin;
 use model::error::{Error, Result};
 use model::{Accepted, Content, FixedFields, IdempotencyKey, Message, Name, Number, TenantId};
 use ops::{
-    ChangeOptions, ChatEdit, Credential, MaybeStored, NewChat, NewMessage, Ops, SearchInput,
+    ChangeOptions, ChatEdit, Credential, MaybeStored, NewChat, NewMessage, Ops, SearchInput, counts,
 };
 use ports::{MessagePage, Sort, Window};
-use std::future::Future;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use testkit::eventually::eventually;
 use worker::WorkerTasks;
 
-/// How long background tasks may take.
-const TIMEOUT: Duration = Duration::from_secs(20);
 const FOLD_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct System {
@@ -63,6 +62,12 @@ impl System {
 
     pub(crate) fn ops(&self) -> &Ops {
         &self.ops
+    }
+
+    /// Panics unless every stored count equals the number of its rows.
+    pub(crate) async fn expect_exact_counts(&self) {
+        let audited = counts::audit(&*self.embedded.worker_ports.store, false).await;
+        assert_eq!(audited.unwrap().1, []);
     }
 
     /// Creates an application.
@@ -206,19 +211,8 @@ impl Chat {
     }
 
     pub(crate) async fn expect_to_find(&self, query: &str, expected: &[u64]) {
-        eventually(&format!("'{query}' finds {expected:?}"), || async {
-            self.search(query).await.unwrap() == expected
-        })
-        .await;
-    }
-}
-
-/// Repeats `probe` until it returns true. Panics after `TIMEOUT`.
-pub(crate) async fn eventually<F: Future<Output = bool>>(what: &str, mut probe: impl FnMut() -> F) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !probe().await {
-        assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        let search = async || self.search(query).await.unwrap();
+        eventually(TIMEOUT, search, |found| found == expected).await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! Workers that send to the same webhook, at the same time or one after the other.
 
-use crate::worker::system::{Chat, System, eventually};
+use crate::system::TIMEOUT;
+use crate::worker::system::{Chat, System};
 use async_trait::async_trait;
 use model::{EventId, WebhookUrl, clock};
 use ops::live;
@@ -10,6 +11,7 @@ use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testkit::eventually::eventually;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -31,6 +33,10 @@ impl Receiver {
         events
             .map(|events| events.iter().map(position).collect())
             .collect()
+    }
+
+    async fn wait_until(&self, condition: impl Fn(&Vec<Vec<u64>>) -> bool) {
+        eventually(TIMEOUT, async || self.positions(), condition).await;
     }
 }
 
@@ -89,8 +95,9 @@ async fn two_workers_send_each_change_once_and_in_order() {
     for _ in MESSAGES / 2..MESSAGES {
         chat.send("text").await.unwrap();
     }
-    let received = || async { receiver.positions().concat().last() == Some(&(MESSAGES + 1)) };
-    eventually("the last message arrives", received).await;
+    receiver
+        .wait_until(|positions| positions.concat().last() == Some(&(MESSAGES + 1)))
+        .await;
     stop.cancel();
     for worker in workers {
         worker.await.unwrap();
@@ -112,16 +119,15 @@ async fn a_request_that_a_stop_interrupts_is_sent_again() {
     let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());
     receiver.hangs.store(true, Ordering::SeqCst);
     let worker = start_worker(&system, &receiver, &stop);
-    let has_arrived = || async { receiver.is_busy.load(Ordering::SeqCst) };
-    eventually("the request arrives", has_arrived).await;
+    let has_arrived = async || receiver.is_busy.load(Ordering::SeqCst);
+    eventually(TIMEOUT, has_arrived, |has_arrived| *has_arrived).await;
     stop.cancel();
     worker.await.unwrap();
 
     receiver.hangs.store(false, Ordering::SeqCst);
     let stop = CancellationToken::new();
     let worker = start_worker(&system, &receiver, &stop);
-    let is_accepted = || async { receiver.positions() == [[2]] };
-    eventually("the request arrives again", is_accepted).await;
+    receiver.wait_until(|positions| *positions == [[2]]).await;
     stop.cancel();
     worker.await.unwrap();
     system.stop().await;
@@ -140,11 +146,9 @@ async fn a_receiver_whose_next_change_was_removed_from_the_log_gets_a_reset() {
     removed.unwrap();
     let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());
     let worker = start_worker(&system, &receiver, &stop);
-    let is_accepted = || async { receiver.positions().len() == 1 };
-    eventually("the reset arrives", is_accepted).await;
+    receiver.wait_until(|positions| positions.len() == 1).await;
     chat.send("text").await.unwrap();
-    let is_accepted = || async { receiver.positions().len() == 2 };
-    eventually("the next change arrives", is_accepted).await;
+    receiver.wait_until(|positions| positions.len() == 2).await;
     stop.cancel();
     worker.await.unwrap();
 

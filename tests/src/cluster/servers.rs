@@ -1,5 +1,6 @@
 //! The shared servers of `make stack-up`. Creates and removes namespaces on them with plain clients.
 
+use crate::http::http;
 use crate::servers as stack;
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
@@ -46,7 +47,7 @@ impl Servers {
     pub(super) async fn create(&self, name: &str) -> Result<()> {
         let create = format!("CREATE DATABASE {}", database_of(name));
         self.execute(&create).await?;
-        let http = http()?;
+        let http = http();
         let vhost = format!(
             "{}/api/vhosts/{name}",
             self.management.trim_end_matches('/')
@@ -124,7 +125,7 @@ impl Servers {
             "payload": body,
             "payload_encoding": "string",
         });
-        let published = http()?.post(publish).json(&message).send().await?;
+        let published = http().post(publish).json(&message).send().await?;
         let published: Value = published.error_for_status()?.json().await?;
         anyhow::ensure!(
             published["routed"] == true,
@@ -181,7 +182,7 @@ impl Servers {
             "{}/api/vhosts/{name}",
             self.management.trim_end_matches('/')
         );
-        let response = http()?.delete(vhost).send().await?;
+        let response = http().delete(vhost).send().await?;
         if response.status() != 404 {
             response.error_for_status()?;
         }
@@ -190,7 +191,7 @@ impl Servers {
 
     /// Removes all indices that match `pattern`. Returns their number.
     pub(super) async fn remove_indices(&self, pattern: &str) -> Result<usize> {
-        let http = http()?;
+        let http = http();
         let url = self.elasticsearch.trim_end_matches('/');
         let found = http.get(format!("{url}/{pattern}")).send().await?;
         let found: Map<String, Value> = found.error_for_status()?.json().await?;
@@ -227,15 +228,6 @@ impl Servers {
             cursor = next;
         }
     }
-}
-
-pub fn http() -> Result<reqwest::Client> {
-    // reqwest needs a TLS provider. The error means that one is already installed.
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .ok();
-    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]);
-    Ok(client.timeout(Duration::from_secs(30)).build()?)
 }
 
 /// The database of a namespace. Its name has no hyphens, which would need quotes.

@@ -3,9 +3,10 @@
 
 use super::{CONDITION_MET, Installer, NODES, SOON, System, VERSION, docker, parse_json, run};
 use crate::addresses::Addresses;
-use crate::cluster::http;
 use crate::eventually::eventually;
+use crate::http::http;
 use crate::queues::Queues;
+use crate::repository::repository;
 use crate::tour::shell_blocks;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -14,11 +15,6 @@ use std::sync::Once;
 pub(super) const NAMESPACE: &str = "chat";
 const CHARTS: &str = "oci://ghcr.io/chatsystem/charts/";
 const SAMPLES: &str = "https://github.com/chatsystem/chatsystem/releases/latest/download/";
-
-/// The path of a file in this repository.
-pub fn repository(path: &str) -> String {
-    format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))
-}
 
 /// The directory of a download that the cluster's scripts keep, such as the definitions of optional kinds.
 pub fn fetched(download: &str) -> String {
@@ -64,7 +60,7 @@ impl System {
 
     /// Waits until the ingress controller answers requests to this host with this status.
     pub async fn wait_for_status(&self, host: &str, status: u16) {
-        let http = http().expect("a client for plain HTTP can be built");
+        let http = http();
         let get_status = async || {
             let request = http.get("http://127.0.0.1/openapi.json");
             let response = request.header("Host", host).send().await;
@@ -160,7 +156,7 @@ impl System {
         let port = "jsonpath={.spec.ports[0].nodePort}";
         let port = self.kubectl(&["get", "service", name, "--output", port]);
         let address = format!("{host}:{port}");
-        let http = http().expect("a client for plain HTTP can be built");
+        let http = http();
         let get = async || http.get(format!("http://{address}/")).send().await;
         eventually(SOON, get, Result::is_ok)
             .await

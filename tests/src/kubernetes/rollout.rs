@@ -1,7 +1,8 @@
 //! Changes the version of a system, and follows the rollout of its Deployments and their pods.
 
-use super::{CONDITION_MET, Installer, SOON, System, repository};
+use super::{CONDITION_MET, Installer, SOON, System};
 use crate::eventually::eventually;
+use crate::repository::repository;
 
 /// One for the API, and one for each of the four worker roles.
 pub const DEPLOYMENTS: usize = 5;

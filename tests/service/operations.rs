@@ -1,0 +1,44 @@
+//! The OpenAPI document of this API, for tests that must hold for every operation in it.
+
+use http::Method;
+use serde_json::Value;
+use std::sync::LazyLock;
+
+pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(api::document);
+
+pub(crate) struct Operation {
+    pub(crate) method: Method,
+    /// The path with the names of its parameters.
+    pub(crate) template: &'static str,
+    pub(crate) description: &'static Value,
+}
+
+impl Operation {
+    /// The path for the first chat and message of this application, and for the user `ada`.
+    pub(crate) fn path(&self, token: &str) -> String {
+        self.template
+            .replace("{token}", token)
+            .replace("{chat_number}", "1")
+            .replace("{message_number}", "1")
+            .replace("{key_id}", "0123456789abcdef")
+            .replace("{webhook_id}", "0123456789abcdef")
+            .replace("{user}", "ada")
+    }
+
+    /// Such as `GET /api/v1/chats`.
+    pub(crate) fn route(&self) -> String {
+        format!("{} {}", self.method, self.template)
+    }
+}
+
+pub(crate) fn operations() -> impl Iterator<Item = Operation> {
+    let paths = DOCUMENT["paths"].as_object().unwrap().iter();
+    paths.flat_map(|(template, methods)| {
+        let methods = methods.as_object().unwrap().iter();
+        methods.map(move |(method, description)| Operation {
+            method: method.to_uppercase().parse().unwrap(),
+            template,
+            description,
+        })
+    })
+}
