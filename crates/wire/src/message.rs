@@ -27,6 +27,7 @@ pub struct Message {
 }
 
 impl From<model::Message> for Message {
+    #[deny(unused_variables)]
     fn from(message: model::Message) -> Self {
         let model::Message {
             number,
@@ -151,6 +152,7 @@ impl NewMessage {
 
 /// The request that creates a copy of the message.
 impl From<Message> for NewMessage {
+    #[deny(unused_variables)]
     fn from(message: Message) -> Self {
         // The server assigns the fields that are left out.
         let Message {
