@@ -43,12 +43,12 @@ impl RequestBody for NewMessage {
         let message = Self {
             content: fields.optional("content").unwrap_or_else(Content::none),
             metadata: fields.optional("metadata"),
-fixed: FixedFields {
-author: fields.optional("author"),
-reply_to: fields
-                .about("The number of a message of this chat; the message need not exist.")
-                .optional("reply_to"),
-},
+            fixed: FixedFields {
+                author: fields.optional("author"),
+                reply_to: fields
+                    .about("The number of a message of this chat; the message need not exist.")
+                    .optional("reply_to"),
+            },
             created_at: fields
                 .about("For imports. At most five minutes in the future, which becomes the current time.")
                 .optional("created_at"),
