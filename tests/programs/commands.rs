@@ -158,12 +158,13 @@ async fn errors_do_not_contain_the_password(cluster: &Cluster) {
 
 /// Runs last, because programs of this version cannot use the database until the schema is changed back.
 async fn a_newer_schema_is_refused(cluster: &Cluster) {
-    cluster
-        .change_database("UPDATE schema_info SET version = 1000, readable_from = 1000")
-        .await;
+    let shift = |by: i64| {
+        format!(
+            "UPDATE schema_info SET version = version + {by}, readable_from = readable_from + {by}"
+        )
+    };
+    cluster.change_database(&shift(1000)).await;
     let (code, _, log) = cluster.exit_code_of(&["migrate"], &[]).await;
     assert_eq!(code, Some(3), "{log}");
-    cluster
-        .change_database("UPDATE schema_info SET version = 2, readable_from = 1")
-        .await;
+    cluster.change_database(&shift(-1000)).await;
 }

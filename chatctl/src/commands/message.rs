@@ -26,11 +26,11 @@ pub(crate) async fn send(
     } = arguments;
     let content = content.map(text_or_stdin).transpose()?.unwrap_or_default();
     let new = NewMessage {
-        content,
         author,
         metadata,
         reply_to,
         created_at,
+        ..NewMessage::text(content)
     };
     let key = idempotency_key.unwrap_or_else(random_idempotency_key);
     let response = application.create_message(chat.number, &new, &key).await?;

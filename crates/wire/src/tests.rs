@@ -14,11 +14,18 @@ fn read_with_unknown_field<T: DeserializeOwned + Serialize>(json: &str) -> T {
 
 #[test]
 fn unknown_fields_are_ignored_and_metadata_keeps_its_digits() {
-    read_with_unknown_field::<FoundMessage>(
-        r#"{"number":1,"id":"u","chat_number":2,"content":"hi","author":null,"metadata":{"a":1.10},
-            "reply_to":null,"rev":0,"created_at":"t","updated_at":"t",
-            "message_number":1,"score":0.1,"highlight":"hi"}"#,
-    );
+    let json = r#"{"later":[1],"number":1,"id":"u","chat_number":2,"content":"hi",
+        "metadata":{"a":1.10},"rev":0,"created_at":"t","updated_at":"t",
+        "message_number":1,"score":0.1,"highlight":"hi"}"#;
+    let found: FoundMessage = serde_json::from_str(json).unwrap();
+    let written = serde_json::to_string(&found).unwrap();
+    for kept in [
+        r#"{"number":1,"id":"u","chat_number":2,"content":"hi","#,
+        r#""metadata":{"a":1.10},"#,
+        r#""message_number":1,"score":0.1,"highlight":"hi"}"#,
+    ] {
+        assert!(written.contains(kept), "{written}");
+    }
 }
 
 #[test]
