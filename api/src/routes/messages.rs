@@ -40,11 +40,14 @@ impl RequestBody for NewMessage {
 
     fn read(fields: &mut Fields<'_>) -> Self {
         accept_aliases_of_content(fields);
+        // Errors list the fields in the order in which they are read.
+        let content = fields.optional("content").unwrap_or_else(Content::none);
+        let author = fields.optional("author");
         let message = Self {
-            content: fields.optional("content").unwrap_or_else(Content::none),
+            content,
             metadata: fields.optional("metadata"),
             fixed: FixedFields {
-                author: fields.optional("author"),
+                author,
                 reply_to: fields
                     .about("The number of a message of this chat; the message need not exist.")
                     .optional("reply_to"),
