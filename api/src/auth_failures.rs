@@ -5,10 +5,10 @@ use http::{HeaderMap, header};
 use model::bucket_address;
 use model::clock;
 use model::rates::{Rate, Verdict, take};
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use wire::ProblemType;
 
 /// Wrong credentials per second and address. A burst can have twice as many.
@@ -51,7 +51,7 @@ impl AuthFailures {
         let credential = self.hasher.hash_one(credential.as_bytes());
         let rate = Rate::per_second(FAILURES_PER_SECOND).expect("the rate is valid");
         let is_known = {
-            let state = self.lock();
+            let state = self.state.lock();
             let is_known = state.known.contains(&credential);
             if let Some(bucket) = state.buckets.get(&client).filter(|_| !is_known) {
                 refuse_unless_allowed(take(*bucket, rate, clock::now()).0, || {
@@ -65,14 +65,14 @@ impl AuthFailures {
         let result = authentication.await;
         match &result {
             Ok(_) if !is_known => {
-                let known = &mut self.lock().known;
+                let known = &mut self.state.lock().known;
                 if known.len() >= MAX_CREDENTIALS {
                     known.clear();
                 }
                 known.insert(credential);
             }
             Err(problem) if problem.problem_type == ProblemType::Unauthenticated => {
-                let (now, buckets) = (clock::now(), &mut self.lock().buckets);
+                let (now, buckets) = (clock::now(), &mut self.state.lock().buckets);
                 if buckets.len() >= MAX_ADDRESSES {
                     buckets.retain(|_, bucket| *bucket > now.get() * 1_000);
                 }
@@ -82,10 +82,6 @@ impl AuthFailures {
             _ => {}
         }
         result
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,8 +5,9 @@ use http::request::Parts;
 use model::command::Origin;
 use model::rates::Verdict;
 use model::{AppId, KeyId};
+use parking_lot::Mutex;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
@@ -68,7 +69,7 @@ impl RequestContext {
     }
 
     pub(crate) fn record<T>(&self, access: impl FnOnce(&mut RequestRecord) -> T) -> T {
-        access(&mut self.record.lock().unwrap_or_else(PoisonError::into_inner))
+        access(&mut self.record.lock())
     }
 
     /// The request id and trace context that are attached to each queued command.

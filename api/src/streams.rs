@@ -4,9 +4,10 @@
 
 use crate::error::HttpProblem;
 use model::{AppId, User, clock};
+use parking_lot::Mutex;
 use process::{Connection, StreamInProgress};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use telemetry::metrics;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use wire::ProblemType;
@@ -89,7 +90,7 @@ impl StreamPermits {
     /// Counts a permit of an application or of a user. `None` if there are `limit` already.
     fn count(&self, app: AppId, user: Option<&User>, limit: usize) -> Option<CountedPermit> {
         let key = (app, user.cloned());
-        let mut counts = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.taken.lock();
         let taken = counts.get(&key).copied().unwrap_or_default();
         if taken >= limit {
             return None;
@@ -109,7 +110,7 @@ struct CountedPermit {
 
 impl Drop for CountedPermit {
     fn drop(&mut self) {
-        let mut counts = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.taken.lock();
         if let Some(taken) = counts.get_mut(&self.key) {
             *taken -= 1;
             if *taken == 0 {

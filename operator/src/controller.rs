@@ -32,9 +32,10 @@ use futures::{FutureExt, StreamExt};
 use kube::runtime::controller::{Action, Config, Error, applier};
 use kube::runtime::reflector::{ObjectRef, Store, store};
 use kube::{Client, ResourceExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
@@ -150,7 +151,7 @@ impl Controller {
         );
         let reference = ObjectRef::new(&name).within(&namespace);
         // The state is not in the map meanwhile. That is fine, because a system has only one reconcile at a time.
-        let mut system = self.systems().remove(&reference).unwrap_or_default();
+        let mut system = self.systems.lock().remove(&reference).unwrap_or_default();
         if system.uid != resource.uid() {
             // The system was deleted and created again.
             system = ManagedSystem {
@@ -180,20 +181,15 @@ impl Controller {
             system.next_resync = Some(ended + resync_delay(outcome, system.failures));
         }
         let next = system.next_resync.unwrap_or(ended);
-        self.systems().insert(reference, system);
+        self.systems.lock().insert(reference, system);
         next.saturating_duration_since(ended).min(PERIOD)
     }
 
     /// Drops the state and the metrics of a deleted system.
     fn forget(&self, system: &ObjectRef<Guarded>) {
-        self.systems().remove(system);
+        self.systems.lock().remove(system);
         let namespace = system.namespace.as_deref().unwrap_or_default();
         gauges::remove_system(namespace, &system.name);
-    }
-
-    fn systems(&self) -> MutexGuard<'_, HashMap<ObjectRef<Guarded>, ManagedSystem>> {
-        // A panic cannot leave the map half changed, so a poisoned lock can be used.
-        self.systems.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -10,9 +10,10 @@ use crate::observe::rollout::Rollout;
 use crate::status::Observation;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::LazyLock;
 
 /// The gauges of each system, by namespace and name.
 type Systems = BTreeMap<(String, String), Gauges>;
@@ -67,7 +68,7 @@ pub fn record_observation(
         _ => observed.api.as_ref(),
     };
     let workers = Role::ALL.map(workers);
-    let mut systems = systems();
+    let mut systems = SYSTEMS.lock();
     let gauges = systems
         .entry((namespace.to_owned(), name.to_owned()))
         .or_default();
@@ -102,7 +103,7 @@ pub fn record_cron_jobs(
     reconciliation: CronJobFacts,
     audit: CronJobFacts,
 ) {
-    let mut systems = systems();
+    let mut systems = SYSTEMS.lock();
     let gauges = systems.entry((namespace.to_owned(), name.to_owned()));
     let gauges = gauges.or_default();
     let seconds = |time: Timestamp| time.as_second();
@@ -115,12 +116,14 @@ pub fn record_cron_jobs(
 
 /// Removes the gauges of a deleted system.
 pub fn remove_system(namespace: &str, name: &str) {
-    systems().remove(&(namespace.to_owned(), name.to_owned()));
+    SYSTEMS
+        .lock()
+        .remove(&(namespace.to_owned(), name.to_owned()));
 }
 
 /// The gauges in the text format of Prometheus.
 pub fn render() -> String {
-    format_gauges(&systems())
+    format_gauges(&SYSTEMS.lock())
 }
 
 impl From<&Rollout> for Pods {
@@ -131,11 +134,6 @@ impl From<&Rollout> for Pods {
             ready: rollout.ready,
         }
     }
-}
-
-fn systems() -> MutexGuard<'static, Systems> {
-    // A panic cannot leave the map half changed, so a poisoned lock can be used.
-    SYSTEMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn format_gauges(systems: &Systems) -> String {

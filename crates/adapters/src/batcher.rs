@@ -3,9 +3,10 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
@@ -97,7 +98,7 @@ async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
 impl<Q, R> Shared<Q, R> {
     /// Returns whether a further task has to be started.
     fn add(&self, waiting: Waiting<Q, R>) -> bool {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         queue.bytes += waiting.bytes;
         queue.waiting.push_back(waiting);
         let starts = queue.tasks == 0 || queue.tasks < MAX_CONCURRENT && queue.has_full_batch();
@@ -107,7 +108,7 @@ impl<Q, R> Shared<Q, R> {
 
     /// `None` if the task that asks has to end.
     fn next_batch(&self) -> Option<Vec<Waiting<Q, R>>> {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         let mut batch = Vec::new();
         let mut bytes = 0;
         if queue.tasks == 1 || queue.has_full_batch() {
@@ -131,12 +132,6 @@ impl<Q, R> Shared<Q, R> {
             return None;
         }
         Some(batch)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Queue<Q, R>> {
-        self.queue
-            .lock()
-            .expect("nothing panics while holding this lock")
     }
 }
 
@@ -194,7 +189,7 @@ mod tests {
 
     /// Waits until all requests so far are part of a batch.
     async fn until_processing(batcher: &Batcher<u32, (u32, usize)>) {
-        while !batcher.0.lock().waiting.is_empty() {
+        while !batcher.0.queue.lock().waiting.is_empty() {
             yield_now().await;
         }
     }
@@ -235,7 +230,7 @@ mod tests {
         let mut first = Box::pin(batcher.submit(0, 1));
         assert!(futures::poll!(&mut first).is_pending());
         until_processing(&batcher).await;
-        let running = || batcher.0.lock().tasks;
+        let running = || batcher.0.queue.lock().tasks;
         let mut others = Box::pin(join_all((1..MAX_REQUESTS).map(|_| batcher.submit(0, 1))));
         assert!(futures::poll!(&mut others).is_pending());
         assert_eq!(running(), 1);

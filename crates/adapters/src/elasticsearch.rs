@@ -26,9 +26,10 @@ use model::endpoint::Endpoint;
 use model::error::{Error, Result};
 use model::{ChatKey, InvalidValue, MessageKey, Millis, Uid};
 use names::Names;
+use parking_lot::Mutex;
 use ports::{Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, Search, SearchRequest};
 use server::Server;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How often a writer checks whether a new index is being built.
@@ -95,21 +96,15 @@ impl ElasticIndex {
 }
 
 impl Inner {
-    fn last_check(&self) -> MutexGuard<'_, Option<RebuildCheck>> {
-        self.last_check
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The state of the indices. It may be up to `check_interval` old.
     async fn state(&self, check_interval: Duration) -> Result<IndexState> {
-        let last_check = *self.last_check();
+        let last_check = *self.last_check.lock();
         match last_check {
             Some(check) if check.at.elapsed() < check_interval => Ok(check.state),
             _ => {
                 let at = Instant::now();
                 let state = self.indices.state().await?;
-                *self.last_check() = Some(RebuildCheck { at, state });
+                *self.last_check.lock() = Some(RebuildCheck { at, state });
                 Ok(state)
             }
         }
@@ -137,7 +132,7 @@ impl Inner {
             WriteOutcome::Results(results) => Ok(Some(results)),
             // The new index was put into use or removed in the meantime.
             WriteOutcome::NoIndex => {
-                *self.last_check() = None;
+                *self.last_check.lock() = None;
                 Ok(None)
             }
         }

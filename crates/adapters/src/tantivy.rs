@@ -19,11 +19,12 @@ mod write;
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{ChatKey, MessageKey, Uid};
+use parking_lot::Mutex;
 use ports::{Digest, Hits, IndexEntry, IndexWrite, Search, SearchRequest};
 use schema::Fields;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tantivy::{Index, IndexReader};
 use tokio::sync::Semaphore;
@@ -45,7 +46,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 struct Inner {
     fields: Fields,
     reader: IndexReader,
-    writer: Mutex<write::Writer>,
+    /// This kind of lock is poisoned by a panic, after which the writer must be reset.
+    writer: std::sync::Mutex<write::Writer>,
     /// The number of writes that were started.
     writes: AtomicU64,
     /// The error of the last write, if it failed.
@@ -76,7 +78,7 @@ impl TantivyIndex {
         let inner = Arc::new(Inner {
             fields: Fields::new().0,
             reader,
-            writer: Mutex::new(write::Writer::new(index)),
+            writer: std::sync::Mutex::new(write::Writer::new(index)),
             writes: AtomicU64::new(0),
             failure: Mutex::new(None),
         });
@@ -90,10 +92,7 @@ impl TantivyIndex {
     }
 
     fn older(&self) -> Option<Self> {
-        self.older
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.older.lock().clone()
     }
 
     /// Waits for running merges. Needed only if the same process opens the index again: a merge continues
@@ -147,15 +146,11 @@ impl TantivyIndex {
 }
 
 impl Inner {
-    fn failure(&self) -> MutexGuard<'_, Option<String>> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn writer(&self) -> MutexGuard<'_, write::Writer> {
+    fn writer(&self) -> std::sync::MutexGuard<'_, write::Writer> {
         self.writer.lock().unwrap_or_else(|poisoned| {
             // Resetting the writer discards what the panic left uncommitted.
             self.writer.clear_poison();
-            let mut writer = PoisonError::into_inner(poisoned);
+            let mut writer = poisoned.into_inner();
             writer.reset();
             writer
         })
@@ -174,7 +169,7 @@ impl Search for TantivyIndex {
         let write_number = inner.writes.fetch_add(1, Ordering::Relaxed) + 1;
         let write = move || inner.writer().write(&inner.reader, &inner.fields, &writes);
         let written = blocking(move || write().map_err(unavailable)).await;
-        *self.inner.failure() = written.as_ref().err().map(Error::to_string);
+        *self.inner.failure.lock() = written.as_ref().err().map(Error::to_string);
         written?;
         self.close_writer_when_idle(write_number);
         Ok((0..count).map(|_| Ok(())).collect())
@@ -208,11 +203,7 @@ impl Search for TantivyIndex {
     }
 
     async fn mark_complete(&self) -> Result<()> {
-        let older = self
-            .older
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let older = self.older.lock().take();
         let Some(older) = older else {
             return Ok(());
         };
@@ -226,7 +217,7 @@ impl Search for TantivyIndex {
         if let Some(older) = self.older() {
             older.ready().await?;
         }
-        match self.inner.failure().clone() {
+        match self.inner.failure.lock().clone() {
             Some(failure) => Err(unavailable(failure)),
             None => Ok(()),
         }

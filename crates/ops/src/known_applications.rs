@@ -2,9 +2,9 @@
 //! that was authenticated needs no further look-up.
 
 use model::{AppId, Quota, TenantId, Usage};
+use parking_lot::Mutex;
 use ports::ApplicationRecord;
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard};
 
 const MAX_KNOWN: usize = 10_000;
 
@@ -21,11 +21,11 @@ pub(crate) struct KnownApplication {
 
 impl KnownApplications {
     pub(crate) fn get(&self, tenant: TenantId) -> Option<KnownApplication> {
-        self.lock().get(&tenant.app()).copied()
+        self.0.lock().get(&tenant.app()).copied()
     }
 
     pub(crate) fn put(&self, tenant: &ApplicationRecord) {
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         if known.len() >= MAX_KNOWN {
             known.clear();
         }
@@ -35,11 +35,5 @@ impl KnownApplications {
             used: tenant.used,
         };
         known.insert(tenant.app, application);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<AppId, KnownApplication>> {
-        self.0
-            .lock()
-            .expect("nothing panics while holding this lock")
     }
 }

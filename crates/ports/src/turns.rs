@@ -1,8 +1,9 @@
 //! Callers with the same key take turns, first come, first served. Otherwise a caller could be overtaken forever.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::OwnedMutexGuard;
 
 /// How many locks are kept before the unused ones are removed.
@@ -25,10 +26,7 @@ impl<K: Eq + Hash> Turns<K> {
     }
 
     fn lock_of(&self, key: K) -> Arc<Lock> {
-        let mut locks = self
-            .0
-            .lock()
-            .expect("nothing panics while holding this lock");
+        let mut locks = self.0.lock();
         if let Some(lock) = locks.get(&key).and_then(Weak::upgrade) {
             return lock;
         }
@@ -52,7 +50,7 @@ mod tests {
         for key in 1..10_000 {
             turns.wait(key).await;
         }
-        assert!(turns.0.lock().unwrap().len() <= MANY + 1);
+        assert!(turns.0.lock().len() <= MANY + 1);
         let mut waiting = Box::pin(turns.wait(0));
         assert!(futures::poll!(&mut waiting).is_pending());
         drop(mine);

@@ -6,8 +6,8 @@ use crate::build::{CHECKSUM, Objects};
 use crate::observe::child_state::{ChildStates, Facts};
 use crate::observe::children::Children;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// One of this number of systems rolls out at a time, or one system if there are fewer.
 const SYSTEMS_PER_SLOT: usize = 20;
@@ -26,17 +26,17 @@ pub struct RolloutSlots {
 impl RolloutSlots {
     /// Includes the systems of another controller in `systems`.
     pub fn add_controller(&self, children: &Children) {
-        lock(&self.watched).push(children.clone());
+        self.watched.lock().push(children.clone());
     }
 
     /// The number of systems of all controllers.
     pub fn systems(&self) -> usize {
-        lock(&self.watched).iter().map(Children::systems).sum()
+        self.watched.lock().iter().map(Children::systems).sum()
     }
 
     /// Takes a slot for the system with this uid. Returns whether one was free. `systems` is the number of all systems.
     pub fn acquire(&self, uid: &str, systems: usize, now: Timestamp) -> bool {
-        let mut taken = lock(&self.taken);
+        let mut taken = self.taken.lock();
         taken.retain(|_, since| now.duration_since(*since) < SLOT_TIME);
         let is_free = taken.len() < (systems / SYSTEMS_PER_SLOT).max(1);
         if is_free {
@@ -46,13 +46,8 @@ impl RolloutSlots {
     }
 
     pub fn release(&self, uid: &str) {
-        lock(&self.taken).remove(uid);
+        self.taken.lock().remove(uid);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic cannot leave the value half changed, so a poisoned lock can be used.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether all Deployments exist with this version, and another document was applied to one of them last.

@@ -23,10 +23,11 @@ use kube::runtime::WatchStreamExt;
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Client, Resource, ResourceExt};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The page size of the initial lists. It is small because a whole Deployment takes a hundred times the
 /// memory of what is kept of it.
@@ -66,19 +67,19 @@ struct Owner {
 impl Children {
     /// The children of the system with this uid, as last seen by the watches.
     pub fn of(&self, uid: &str) -> ChildStates {
-        let index = self.index();
+        let index = self.0.lock();
         let system = index.systems.get(uid);
         system.map_or_else(BTreeMap::new, |system| system.children.clone())
     }
 
     /// The number of systems that have children.
     pub fn systems(&self) -> usize {
-        self.index().systems.len()
+        self.0.lock().systems.len()
     }
 
     /// A number that changes with the relevant state of the children of the system with this uid.
     pub fn last_change(&self, uid: &str) -> u64 {
-        let index = self.index();
+        let index = self.0.lock();
         index
             .systems
             .get(uid)
@@ -87,7 +88,7 @@ impl Children {
 
     /// The kinds whose initial list has not been read yet.
     pub fn unread(&self) -> Vec<Kind> {
-        let index = self.index();
+        let index = self.0.lock();
         let is_unread = |kind: &Kind| !Kind::OPTIONAL.contains(kind) && !index.read.contains(kind);
         Kind::ALL.into_iter().filter(is_unread).collect()
     }
@@ -116,11 +117,6 @@ impl Children {
             watcher.watch_metadata::<PodDisruptionBudget>(Kind::PodDisruptionBudget),
             watcher.watch_metadata::<HorizontalPodAutoscaler>(Kind::HorizontalPodAutoscaler),
         ]
-    }
-
-    fn index(&self) -> MutexGuard<'_, Index> {
-        // A panic elsewhere leaves the index usable, so a poisoned lock can be used.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -181,7 +177,7 @@ impl Children {
         facts: fn(&K) -> Facts,
         listed: &mut BTreeSet<ObjectName>,
     ) -> Vec<ObjectRef<Guarded>> {
-        let mut index = self.index();
+        let mut index = self.0.lock();
         match event {
             Event::Init => {
                 listed.clear();

@@ -7,9 +7,9 @@ use crate::sample::{self, COLUMNS, Progress, Sample, queue_metrics};
 use crate::scaling::QueueMetrics;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use model::endpoint::check_credentials;
+use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Response, StatusCode, Url, redirect};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Shorter than the time between two requests, because the reconcile waits for the response.
@@ -175,8 +175,7 @@ impl ManagementClient {
     }
 
     fn http_client(&self, api: &ManagementApi) -> reqwest::Result<Client> {
-        // A panic cannot leave the map half changed, so a poisoned lock can be used.
-        let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.0.lock();
         if let Some(client) = clients.get(&api.ca_pem) {
             return Ok(client.clone());
         }

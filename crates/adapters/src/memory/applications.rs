@@ -4,9 +4,10 @@
 use async_trait::async_trait;
 use model::Token;
 use model::error::Result;
+use parking_lot::Mutex;
 use ports::{ApplicationRecord, ApplicationRecords};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -33,12 +34,6 @@ impl MemoryApplications {
             cache: Mutex::default(),
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Cache> {
-        self.cache
-            .lock()
-            .expect("nothing panics while holding this lock")
-    }
 }
 
 #[async_trait]
@@ -46,7 +41,7 @@ impl ApplicationRecords for MemoryApplications {
     async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>> {
         let asked_at = Instant::now();
         let invalidations = {
-            let cache = self.lock();
+            let cache = self.cache.lock();
             if let Some((valid_until, application)) = cache.entries.get(&token)
                 && asked_at < *valid_until
             {
@@ -55,7 +50,7 @@ impl ApplicationRecords for MemoryApplications {
             cache.invalidations
         };
         let found = self.inner.find(token).await?;
-        let mut cache = self.lock();
+        let mut cache = self.cache.lock();
         if let Some(application) = &found
             && cache.invalidations == invalidations
         {
@@ -69,7 +64,7 @@ impl ApplicationRecords for MemoryApplications {
     }
 
     async fn invalidate(&self, token: Token) -> Result<()> {
-        let mut cache = self.lock();
+        let mut cache = self.cache.lock();
         cache.invalidations += 1;
         cache.entries.remove(&token);
         Ok(())

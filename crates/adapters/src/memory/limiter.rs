@@ -6,9 +6,9 @@
 use async_trait::async_trait;
 use model::Millis;
 use model::rates::{self, Rate, Verdict};
+use parking_lot::Mutex;
 use ports::Limiter;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 const DEFAULT_CAPACITY: usize = 100_000;
 
@@ -38,7 +38,7 @@ impl MemoryLimiter {
 impl Limiter for MemoryLimiter {
     async fn take_each(&self, key: &str, rates: &[(&str, Rate)], now: Millis) -> Vec<Verdict> {
         // A panic between lock and unlock cannot leave a half-written number behind.
-        let mut tats = self.tats.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tats = self.tats.lock();
         let mut verdicts = Vec::with_capacity(rates.len());
         for (name, rate) in rates {
             let bucket = format!("{key}:{name}");
@@ -115,7 +115,7 @@ mod tests {
         for number in 0..10_000 {
             limiter.take(&format!("quiet {number}"), rate(), NOW).await;
         }
-        assert!(limiter.tats.lock().unwrap().len() <= 100);
+        assert!(limiter.tats.lock().len() <= 100);
         assert!(!limiter.take("loud", rate(), NOW).await.allowed);
     }
 }

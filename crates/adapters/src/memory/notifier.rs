@@ -1,8 +1,8 @@
 //! Notifications within one process: what has happened since a reader was last notified.
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use ports::{ChangeNotifier, Notification};
-use std::sync::{Mutex, PoisonError};
 use tokio::sync::Notify;
 
 /// The maximum number of signals that wait for a reader. Further ones are dropped.
@@ -17,7 +17,7 @@ pub struct MemoryNotifier {
 #[async_trait]
 impl ChangeNotifier for MemoryNotifier {
     fn notify(&self, notification: Notification) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         let Notification { apps, signals } = notification;
         waiting.apps.extend(apps);
         waiting.signals.extend(signals);
@@ -29,7 +29,7 @@ impl ChangeNotifier for MemoryNotifier {
     async fn notified(&self) -> Notification {
         loop {
             let notification = {
-                let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut waiting = self.waiting.lock();
                 std::mem::take(&mut *waiting)
             };
             if notification != Notification::default() {

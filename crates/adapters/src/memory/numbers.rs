@@ -12,9 +12,10 @@ use async_trait::async_trait;
 use claims::{Claims, Seen};
 use model::error::{Error, Result};
 use model::{ChatKey, Number, Scope, State, Uid};
+use parking_lot::Mutex;
 use ports::{BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences, UnusedNumbers};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use telemetry::metrics;
 
@@ -60,25 +61,18 @@ impl MemoryNumbers {
     }
 
     fn cell(&self, scope: Scope) -> Arc<Cell> {
-        self.scopes
-            .lock()
-            .expect(NO_PANIC)
-            .entry(scope)
-            .or_default()
-            .clone()
+        self.scopes.lock().entry(scope).or_default().clone()
     }
 
     fn existence(&self, scope: Scope) -> Option<State> {
         match scope {
             // The request was authenticated just before, so its application is live.
             Scope::Chats(_) => Some(State::Live),
-            Scope::Messages(chat) | Scope::Revs(chat) => {
-                match self.chats.lock().expect(NO_PANIC).get(&chat)? {
-                    Known::Live => Some(State::Live),
-                    Known::LiveUntil(end) => (Instant::now() < *end).then_some(State::Live),
-                    Known::Deleted => Some(State::Deleted),
-                }
-            }
+            Scope::Messages(chat) | Scope::Revs(chat) => match self.chats.lock().get(&chat)? {
+                Known::Live => Some(State::Live),
+                Known::LiveUntil(end) => (Instant::now() < *end).then_some(State::Live),
+                Known::Deleted => Some(State::Deleted),
+            },
         }
     }
 
@@ -111,8 +105,6 @@ impl MemoryNumbers {
     }
 }
 
-const NO_PANIC: &str = "nothing panics while holding this lock";
-
 #[async_trait]
 impl Numbers for MemoryNumbers {
     async fn take(&self, scope: Scope, claim: Option<IdempotencyClaim>) -> Result<NumberGrant> {
@@ -120,7 +112,7 @@ impl Numbers for MemoryNumbers {
             return Ok(NumberGrant::UnknownChat);
         };
         if let Some(claim) = &claim {
-            match self.claims.lock().expect(NO_PANIC).begin(claim) {
+            match self.claims.lock().begin(claim) {
                 Seen::Before(taken) => return Ok(taken),
                 Seen::Never => {}
             }
@@ -130,7 +122,7 @@ impl Numbers for MemoryNumbers {
             State::Live => self.next(scope).await.map(NumberGrant::Given),
         };
         if let Some(claim) = &claim {
-            let mut claims = self.claims.lock().expect(NO_PANIC);
+            let mut claims = self.claims.lock();
             match taken {
                 Ok(NumberGrant::Given(number)) => claims.given(claim.uid, number),
                 _ => claims.forget(claim.uid),
@@ -140,19 +132,19 @@ impl Numbers for MemoryNumbers {
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {
-        self.claims.lock().expect(NO_PANIC).settled(uid, number);
+        self.claims.lock().settled(uid, number);
     }
 
     async fn release(&self, _scope: Scope, uid: Uid, number: Number) {
-        self.claims.lock().expect(NO_PANIC).released(uid, number);
+        self.claims.lock().released(uid, number);
     }
 
     async fn is_claimed(&self, _scope: Scope, uid: Uid) -> Result<bool> {
-        Ok(self.claims.lock().expect(NO_PANIC).has_number(uid))
+        Ok(self.claims.lock().has_number(uid))
     }
 
     async fn mark(&self, chat: ChatKey, state: State) {
-        let mut chats = self.chats.lock().expect(NO_PANIC);
+        let mut chats = self.chats.lock();
         let known = chats.entry(chat).or_insert(Known::Live);
         match (state, &known) {
             (State::Deleted, _) => *known = Known::Deleted,
@@ -164,7 +156,7 @@ impl Numbers for MemoryNumbers {
     }
 
     async fn begin_deletion(&self, chat: ChatKey) -> Result<()> {
-        let mut chats = self.chats.lock().expect(NO_PANIC);
+        let mut chats = self.chats.lock();
         let known = chats.entry(chat).or_insert(Known::Live);
         if !matches!(known, Known::Deleted) {
             *known = Known::LiveUntil(Instant::now());
@@ -173,7 +165,7 @@ impl Numbers for MemoryNumbers {
     }
 
     async fn last_assigned(&self, scope: Scope) -> Result<u64> {
-        let cell = self.scopes.lock().expect(NO_PANIC).get(&scope).cloned();
+        let cell = self.scopes.lock().get(&scope).cloned();
         if let Some(cell) = cell
             && let Some(open) = *cell.lock().await
         {
@@ -183,7 +175,7 @@ impl Numbers for MemoryNumbers {
     }
 
     async fn close(&self) -> Result<()> {
-        let cells: Vec<(Scope, Arc<Cell>)> = self.scopes.lock().expect(NO_PANIC).drain().collect();
+        let cells: Vec<(Scope, Arc<Cell>)> = self.scopes.lock().drain().collect();
         let mut remainders = Vec::new();
         for (scope, cell) in cells {
             // The block is removed, so a late `take` has to reserve another one.

@@ -12,12 +12,13 @@ use lapin::{AsyncTcpStream, Connection, ConnectionProperties, Event};
 use model::InvalidValue;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use secrecy::ExposeSecret;
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::AsFd;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -131,19 +132,15 @@ struct Socket(Arc<Mutex<Option<TcpStream>>>);
 impl Socket {
     fn set(&self, stream: &tokio::net::TcpStream) -> std::io::Result<()> {
         let copy = stream.as_fd().try_clone_to_owned()?;
-        *self.lock() = Some(copy.into());
+        *self.0.lock() = Some(copy.into());
         Ok(())
     }
 
     fn shut(&self) {
-        if let Some(stream) = self.lock().take() {
+        if let Some(stream) = self.0.lock().take() {
             // This fails if the broker has closed the connection already.
             let _ = stream.shutdown(Shutdown::Both);
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<TcpStream>> {
-        self.0.lock().expect("nothing panics under this lock")
     }
 }
 

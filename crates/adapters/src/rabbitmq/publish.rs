@@ -15,8 +15,9 @@ use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
 use lapin::{Channel, Confirmation};
 use model::command::{Envelope, Queue, encode};
 use model::error::{Error, Result};
+use parking_lot::Mutex;
 use ports::{Publisher, Slot};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use telemetry::traces;
 use tokio::sync::OwnedSemaphorePermit;
@@ -196,7 +197,7 @@ impl Channels {
         let sending = tokio::spawn(async move {
             let confirmation = send(&channel, &message).await?;
             drop(unconfirmed);
-            lock(&idle).push(channel);
+            idle.lock().push(channel);
             lapin::Result::Ok(confirmation)
         });
         match timeout(CONFIRM_TIMEOUT, sending).await {
@@ -212,7 +213,7 @@ impl Channels {
     }
 
     async fn idle_channel(&self) -> lapin::Result<Channel> {
-        while let Some(channel) = lock(&self.idle).pop() {
+        while let Some(channel) = self.idle.lock().pop() {
             if channel.status().connected() {
                 return Ok(channel);
             }
@@ -229,10 +230,6 @@ impl Channels {
             .await?;
         Ok(channel)
     }
-}
-
-fn lock(channels: &Mutex<Vec<Channel>>) -> MutexGuard<'_, Vec<Channel>> {
-    channels.lock().expect("nothing panics under this lock")
 }
 
 async fn send(channel: &Channel, message: &Outgoing) -> lapin::Result<Confirmation> {

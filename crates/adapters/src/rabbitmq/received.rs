@@ -5,9 +5,10 @@ use super::dead_letter_headers::DeadLetterHeaders;
 use super::message::Outgoing;
 use lapin::Channel;
 use lapin::options::{BasicAckOptions, BasicNackOptions};
+use parking_lot::Mutex;
 use ports::retry::retry;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -49,10 +50,7 @@ impl ReceivedCommand {
 
     /// Publishes the command again at the end of its queue, so that other workers can process it.
     pub(super) fn postpone(self) {
-        let postponed = self.message.postponed.lock();
-        postponed
-            .expect("nothing panics under this lock")
-            .push(self.encoded);
+        self.message.postponed.lock().push(self.encoded);
         self.message.unsettled.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -93,11 +91,7 @@ impl ReceivedMessage {
 impl Drop for ReceivedMessage {
     fn drop(&mut self) {
         let is_settled = *self.unsettled.get_mut() == 0;
-        let postponed = self
-            .postponed
-            .get_mut()
-            .map(std::mem::take)
-            .unwrap_or_default();
+        let postponed = std::mem::take(self.postponed.get_mut());
         let postponed = (!postponed.is_empty()).then(|| Outgoing::new("", self.queue, &postponed));
         // Without a runtime the process is ending, and the broker delivers the message again.
         if let Ok(runtime) = Handle::try_current() {

@@ -24,10 +24,11 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use model::Token;
 use model::error::Result;
+use parking_lot::Mutex;
 use ports::{ApplicationRecord, ApplicationRecords};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -80,12 +81,6 @@ impl CachedApplications {
             inner,
         }
     }
-
-    fn copies(&self) -> MutexGuard<'_, HashMap<Token, (Instant, ApplicationRecord)>> {
-        self.copies
-            .lock()
-            .expect("nothing panics while holding this lock")
-    }
 }
 
 fn key(server: &RedisServer, token: Token) -> String {
@@ -121,7 +116,7 @@ async fn look_up(server: RedisServer, tokens: Vec<Token>) -> Vec<Option<CacheRes
 impl ApplicationRecords for CachedApplications {
     async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>> {
         let asked_at = Instant::now();
-        if let Some((valid_until, copy)) = self.copies().get(&token)
+        if let Some((valid_until, copy)) = self.copies.lock().get(&token)
             && asked_at < *valid_until
         {
             return Ok(Some(copy.clone()));
@@ -135,7 +130,7 @@ impl ApplicationRecords for CachedApplications {
             cached,
         } = response;
         if let Some(tenant) = cached {
-            let mut copies = self.copies();
+            let mut copies = self.copies.lock();
             if copies.len() >= MAX_COPIES {
                 copies.clear();
             }

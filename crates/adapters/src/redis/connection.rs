@@ -14,8 +14,8 @@ use ::redis::{
 use model::InvalidValue;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
+use parking_lot::Mutex;
 use secrecy::ExposeSecret;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -143,7 +143,7 @@ impl Connection {
             Ok(connection) => {
                 let number = self.opened.fetch_add(1, Ordering::Relaxed);
                 let current = Current { connection, number };
-                *self.lock() = Some(current.clone());
+                *self.current.lock() = Some(current.clone());
                 Ok(current)
             }
             Err(error) => {
@@ -154,19 +154,13 @@ impl Connection {
     }
 
     fn current(&self) -> Option<Current> {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<Current>> {
-        self.current
-            .lock()
-            .expect("nothing panics while holding this lock")
+        self.current.lock().clone()
     }
 
     /// Discards connection `number` if the error shows that it, or the server behind it, is
     /// unusable. Returns the error.
     fn discard_if_unusable(&self, number: u64, error: RedisError) -> RedisError {
-        let mut current = self.lock();
+        let mut current = self.current.lock();
         if is_unusable(&error)
             && current
                 .as_ref()

@@ -11,9 +11,10 @@ use crate::memory::limiter::MemoryLimiter;
 use async_trait::async_trait;
 use model::Millis;
 use model::rates::{self, Rate, Verdict};
+use parking_lot::Mutex;
 use ports::Limiter;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{LazyLock, Mutex, MutexGuard};
+use std::sync::LazyLock;
 
 /// The part of a burst that all processes together may allow without asking, as a divisor.
 const UNCOUNTED_SHARE: u64 = 64;
@@ -93,7 +94,7 @@ impl RedisLimiter {
         rates: &[(&str, Rate)],
         now: Millis,
     ) -> Option<Vec<Verdict>> {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let buckets = known.get_mut(key)?;
         let mut taken = Vec::with_capacity(rates.len());
         for (name, rate) in rates {
@@ -119,7 +120,7 @@ impl RedisLimiter {
 
     /// The buckets for a request to Redis, with their uncounted requests. Until it returns, all other requests ask too.
     fn collect_uncounted(&self, key: &str, rates: &[(&str, Rate)]) -> Vec<Bucket> {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let mut buckets = known.get_mut(key);
         let bucket = |(name, rate): &(&str, Rate)| {
             let known = buckets.as_mut().and_then(|buckets| buckets.remove(*name));
@@ -133,7 +134,7 @@ impl RedisLimiter {
     }
 
     fn remember(&self, key: &str, rates: &[(&str, Rate)], verdicts: &[ScriptVerdict], now: Millis) {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         if known.len() >= MAX_KNOWN {
             known.clear();
         }
@@ -147,12 +148,6 @@ impl RedisLimiter {
             let uncounted_us = bucket.uncounted.cast_signed() * rate.interval_us();
             bucket.tat_us = now.get() * 1_000 + fill_us + uncounted_us;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, BTreeMap<String, KnownBucket>>> {
-        self.known
-            .lock()
-            .expect("nothing panics while holding this lock")
     }
 }
 
@@ -197,7 +192,7 @@ impl Limiter for RedisLimiter {
             buckets: self.collect_uncounted(key, rates),
         };
         let Some(verdicts) = self.batches.submit(request, 0).await.flatten() else {
-            self.lock().clear();
+            self.known.lock().clear();
             let share = |(name, rate): &(_, Rate)| (*name, rate.shared_by(self.replicas));
             let shares: Vec<_> = rates.iter().map(share).collect();
             return self.local.take_each(key, &shares, now).await;

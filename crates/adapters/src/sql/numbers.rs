@@ -13,10 +13,10 @@ use crate::memory::numbers::claims::{Claims, Seen};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{ChatKey, Number, Scope, State, Uid};
+use parking_lot::Mutex;
 use ports::retry::retry;
 use ports::{IdempotencyClaim, NumberGrant, Numbers, Sequences};
 use std::collections::HashMap;
-use std::sync::Mutex;
 use telemetry::metrics;
 
 pub struct SqlNumbers {
@@ -25,8 +25,6 @@ pub struct SqlNumbers {
     marks: Mutex<HashMap<ChatKey, State>>,
     claims: Mutex<Claims>,
 }
-
-const NO_PANIC: &str = "nothing panics while holding this lock";
 
 impl SqlNumbers {
     pub fn new(store: SqlStore) -> Self {
@@ -44,7 +42,7 @@ impl SqlNumbers {
             Scope::Messages(chat) | Scope::Revs(chat) => chat,
         };
         let stored = self.store.chat_state(chat).await?;
-        let mut marks = self.marks.lock().expect(NO_PANIC);
+        let mut marks = self.marks.lock();
         let marked = marks.get(&chat).copied();
         if stored.is_some() && stored == marked {
             marks.remove(&chat);
@@ -77,7 +75,7 @@ impl Numbers for SqlNumbers {
             return Ok(NumberGrant::UnknownChat);
         };
         if let Some(claim) = &claim {
-            match self.claims.lock().expect(NO_PANIC).begin(claim) {
+            match self.claims.lock().begin(claim) {
                 Seen::Before(grant) => return Ok(grant),
                 Seen::Never => {}
             }
@@ -90,7 +88,7 @@ impl Numbers for SqlNumbers {
             metrics::number_assigned(scope);
         }
         if let Some(claim) = &claim {
-            let mut claims = self.claims.lock().expect(NO_PANIC);
+            let mut claims = self.claims.lock();
             match grant {
                 Ok(NumberGrant::Given(number)) => claims.given(claim.uid, number),
                 _ => claims.forget(claim.uid),
@@ -100,19 +98,19 @@ impl Numbers for SqlNumbers {
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {
-        self.claims.lock().expect(NO_PANIC).settled(uid, number);
+        self.claims.lock().settled(uid, number);
     }
 
     async fn release(&self, _scope: Scope, uid: Uid, number: Number) {
-        self.claims.lock().expect(NO_PANIC).released(uid, number);
+        self.claims.lock().released(uid, number);
     }
 
     async fn is_claimed(&self, _scope: Scope, uid: Uid) -> Result<bool> {
-        Ok(self.claims.lock().expect(NO_PANIC).has_number(uid))
+        Ok(self.claims.lock().has_number(uid))
     }
 
     async fn mark(&self, chat: ChatKey, state: State) {
-        let mut marks = self.marks.lock().expect(NO_PANIC);
+        let mut marks = self.marks.lock();
         let known = marks.entry(chat).or_insert(state);
         if state == State::Deleted {
             *known = State::Deleted;
@@ -121,7 +119,7 @@ impl Numbers for SqlNumbers {
 
     /// Removes the mark of a live chat: from now on only its row decides, which is read for each number.
     async fn begin_deletion(&self, chat: ChatKey) -> Result<()> {
-        let mut marks = self.marks.lock().expect(NO_PANIC);
+        let mut marks = self.marks.lock();
         if marks.get(&chat) == Some(&State::Live) {
             marks.remove(&chat);
         }

@@ -4,10 +4,11 @@ use super::event::{Events, read};
 use super::window::Window;
 use model::error::Result;
 use model::{AppId, EventId, Number, Signal, SignalKind, User, clock};
+use parking_lot::Mutex;
 use ports::ChangeLog;
 use std::collections::HashMap;
 use std::mem::{Discriminant, discriminant};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
 use tokio::sync::{Notify, broadcast, watch};
@@ -75,7 +76,7 @@ impl Feed {
                 %last,
                 "the last known change is not in the log any more, so all readers start again"
             );
-            *self.window() = Window::new(last);
+            *self.window.lock() = Window::new(last);
             self.is_live.send_modify(|_| {});
             return Ok(false);
         };
@@ -86,7 +87,7 @@ impl Feed {
             metrics::event_delay(written, clock::now());
         }
         let may_have_more = events.last.position - end.position >= READ_LIMIT as u64;
-        self.window().push(events, Instant::now());
+        self.window.lock().push(events, Instant::now());
         self.is_live.send_modify(|_| {});
         Ok(may_have_more)
     }
@@ -97,7 +98,7 @@ impl Feed {
     }
 
     pub(super) fn signal(self: &Arc<Self>, signal: Signal) {
-        let mut waiting = self.waiting_signals();
+        let mut waiting = self.waiting_signals.lock();
         if waiting.is_empty() {
             tokio::spawn(Arc::clone(self).send_signals());
         }
@@ -109,14 +110,9 @@ impl Feed {
 
     async fn send_signals(self: Arc<Self>) {
         sleep(SIGNAL_INTERVAL).await;
-        let waiting = std::mem::take(&mut *self.waiting_signals());
+        let waiting = std::mem::take(&mut *self.waiting_signals.lock());
         // This fails if there are no receivers.
         let _ = self.signals.send(waiting.into_values().collect());
-    }
-
-    fn waiting_signals(&self) -> MutexGuard<'_, WaitingSignals> {
-        let waiting = self.waiting_signals.lock();
-        waiting.unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn signals(&self) -> broadcast::Receiver<Arc<[Signal]>> {
@@ -137,18 +133,14 @@ impl Feed {
     }
 
     pub(super) fn end(&self) -> EventId {
-        self.window().end()
+        self.window.lock().end()
     }
 
     pub(super) fn after(&self, id: EventId) -> Option<Events> {
-        self.window().after(id)
+        self.window.lock().after(id)
     }
 
     pub(super) fn drop_old_events(&self) {
-        self.window().trim(Instant::now());
-    }
-
-    fn window(&self) -> MutexGuard<'_, Window> {
-        self.window.lock().unwrap_or_else(PoisonError::into_inner)
+        self.window.lock().trim(Instant::now());
     }
 }

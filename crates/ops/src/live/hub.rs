@@ -3,9 +3,10 @@
 use super::feed::Feed;
 use model::error::Result;
 use model::{AppId, EventId};
+use parking_lot::Mutex;
 use ports::{ChangeLog, ChangeNotifier, Notification};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -68,7 +69,7 @@ impl Hub {
             Some(after) => after,
             None => self.log.last_change(app).await?,
         };
-        if let Some(open) = self.feeds().get_mut(&app) {
+        if let Some(open) = self.feeds.lock().get_mut(&app) {
             open.last_used = Instant::now();
             return Ok((Arc::clone(&open.feed), last));
         }
@@ -76,7 +77,7 @@ impl Hub {
             Some(after) => self.start_of_feed(app, after).await?,
             None => last,
         };
-        let mut feeds = self.feeds();
+        let mut feeds = self.feeds.lock();
         let open = feeds.entry(app).or_insert_with(|| {
             let feed = Feed::new(app, start);
             let following = Arc::clone(&feed).follow(Arc::clone(&self.log));
@@ -100,14 +101,10 @@ impl Hub {
         Ok(if is_known { after } else { last })
     }
 
-    fn feeds(&self) -> MutexGuard<'_, HashMap<AppId, OpenFeed>> {
-        self.feeds.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Drops feeds and events that are not needed any more, and returns the feeds that are left.
     fn open_feeds(&self) -> Vec<Arc<Feed>> {
         let now = Instant::now();
-        let mut feeds = self.feeds();
+        let mut feeds = self.feeds.lock();
         feeds.retain(|_, open| {
             open.feed.drop_old_events();
             if open.feed.has_readers() {
@@ -133,7 +130,7 @@ impl Hub {
                 Some(_) => {}
                 None => {
                     feed.close();
-                    self.feeds().remove(&feed.app);
+                    self.feeds.lock().remove(&feed.app);
                 }
             }
         }
@@ -147,7 +144,7 @@ async fn forward_notifications(hub: Weak<Hub>, notifier: Arc<dyn ChangeNotifier>
         let Some(hub) = hub.upgrade() else {
             return;
         };
-        let feeds = hub.feeds();
+        let feeds = hub.feeds.lock();
         for open in apps.iter().filter_map(|app| feeds.get(app)) {
             open.feed.notify();
         }

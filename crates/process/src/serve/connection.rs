@@ -9,11 +9,12 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
+use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
@@ -127,7 +128,7 @@ impl Connection {
     /// Until the returned value is dropped, the connection does not count as idle, nor towards the limits of connections:
     /// streams have a limit of their own.
     pub fn begin_stream(self: &Arc<Self>) -> StreamInProgress {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.streams += 1;
         if state.streams == 1 {
             self.streaming.count.fetch_add(1, Ordering::Relaxed);
@@ -137,12 +138,12 @@ impl Connection {
     }
 
     pub(super) fn has_stream(&self) -> bool {
-        self.state().streams > 0
+        self.state.lock().streams > 0
     }
 
     /// `None` if a request is in progress or may be on its way.
     pub(super) fn idle_since(&self) -> Option<Instant> {
-        let state = self.state();
+        let state = self.state.lock();
         let expects_request = state.is_new || state.receives_request;
         let is_idle = !expects_request || state.last_change.elapsed() >= FIRST_REQUEST_TIMEOUT;
         (state.requests + state.streams == 0 && is_idle).then_some(state.last_change)
@@ -150,7 +151,7 @@ impl Connection {
 
     /// Whether the client has not sent a request in time.
     pub(super) fn has_timed_out(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         let timeout = match state.receives_request {
             true => header_timeout,
             false => idle_timeout,
@@ -159,7 +160,7 @@ impl Connection {
     }
 
     fn received_bytes(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.requests == 0 && !state.receives_request && !state.is_http2 {
             state.receives_request = true;
             state.last_change = Instant::now();
@@ -167,16 +168,12 @@ impl Connection {
     }
 
     fn begin_request(self: &Arc<Self>, is_http2: bool) -> RequestInProgress {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.requests += 1;
         state.is_new = false;
         state.receives_request = false;
         state.is_http2 = is_http2;
         RequestInProgress(Arc::clone(self))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no holder of this lock panics")
     }
 }
 
@@ -185,7 +182,7 @@ struct RequestInProgress(Arc<Connection>);
 
 impl Drop for RequestInProgress {
     fn drop(&mut self) {
-        let mut state = self.0.state();
+        let mut state = self.0.state.lock();
         state.requests -= 1;
         state.last_change = Instant::now();
     }
@@ -196,7 +193,7 @@ pub struct StreamInProgress(Arc<Connection>);
 
 impl Drop for StreamInProgress {
     fn drop(&mut self) {
-        let mut state = self.0.state();
+        let mut state = self.0.state.lock();
         state.streams -= 1;
         state.last_change = Instant::now();
         if state.streams == 0 {

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use http::{HeaderMap, header};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
+use parking_lot::Mutex;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -59,7 +60,7 @@ impl SharedBody {
     /// Returns whether the body was read to its end. It is not if the rest is too large or too slow, or was not requested.
     pub(super) async fn discard_rest(mut self) -> bool {
         let mut discarded = 0;
-        let end = self.state().deadline;
+        let end = self.0.lock().deadline;
         while discarded <= MAX_DISCARDED_BYTES {
             let deadline = match self.progress() {
                 Progress::Expected => end.min(Instant::now() + START_TIMEOUT),
@@ -75,11 +76,7 @@ impl SharedBody {
     }
 
     fn progress(&self) -> Progress {
-        self.state().progress
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().progress
     }
 }
 
@@ -91,7 +88,7 @@ impl Body for SharedBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         if state.progress == Progress::NotRequested {
             state.progress = Progress::Expected;
         }
@@ -105,10 +102,10 @@ impl Body for SharedBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.state().body.is_end_stream()
+        self.0.lock().body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.state().body.size_hint()
+        self.0.lock().body.size_hint()
     }
 }

@@ -8,10 +8,11 @@ use model::InvalidValue;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Url, redirect};
 use secrecy::ExposeSecret;
 use std::iter::successors;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
@@ -93,10 +94,7 @@ impl Collector {
 
     /// Logs a warning, unless there was one less than `WARNING_INTERVAL` ago.
     fn warn(&self, problem: &str) {
-        let mut last_warning = self
-            .last_warning
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last_warning = self.last_warning.lock();
         if last_warning.is_some_and(|time| time.elapsed() < WARNING_INTERVAL) {
             return;
         }

@@ -6,10 +6,11 @@ use async_trait::async_trait;
 use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
 use model::{MessageKey, clock};
+use parking_lot::{Mutex, MutexGuard};
 use ports::{Deliveries, Delivery, Settle};
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 use telemetry::metrics;
 use tokio::sync::Notify;
@@ -57,7 +58,7 @@ impl Waiting {
 impl DirtyKeys {
     pub fn add(&self, rows: Vec<MessageKey>) {
         if !rows.is_empty() {
-            self.put(self.lock(), rows, Instant::now());
+            self.put(self.waiting.lock(), rows, Instant::now());
         }
     }
 
@@ -77,15 +78,9 @@ impl DirtyKeys {
         self.added.notify_one();
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting
-            .lock()
-            .expect("nothing panics while holding this lock")
-    }
-
     /// The number of waiting keys.
     pub fn len(&self) -> usize {
-        self.lock().keys.len()
+        self.waiting.lock().keys.len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -106,7 +101,7 @@ impl DirtyKeys {
 
     /// Takes up to `DELIVERY_KEYS` keys, and returns since when they may have waited.
     fn take(&self) -> Option<(Vec<MessageKey>, Instant)> {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         let since = waiting.since?;
         let taken: Vec<MessageKey> = waiting.keys.iter().copied().take(DELIVERY_KEYS).collect();
         for key in &taken {
@@ -122,7 +117,7 @@ impl DirtyKeys {
 
     /// Ends a delivery. `requeued` are the rows that must be delivered again.
     fn settle(&self, since: Instant, requeued: Vec<MessageKey>) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if let Some(index) = waiting.delivered.iter().position(|one| *one == since) {
             waiting.delivered.swap_remove(index);
         }
@@ -212,7 +207,7 @@ mod tests {
     #[tokio::test]
     async fn the_lag_of_a_row_counts_from_its_change_until_it_is_indexed_even_after_retries() {
         let dirty = Arc::new(DirtyKeys::default());
-        let oldest = || dirty.lock().oldest();
+        let oldest = || dirty.waiting.lock().oldest();
         dirty.add(row(1));
         let changed = oldest();
         let mut deliveries = dirty.deliveries();

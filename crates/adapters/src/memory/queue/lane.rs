@@ -1,7 +1,7 @@
 //! First in, first out, for any number of producers and consumers.
 
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use tokio::sync::Notify;
 
 pub(super) struct Lane<T> {
@@ -20,18 +20,12 @@ impl<T> Default for Lane<T> {
 
 impl<T> Lane<T> {
     pub(super) fn push(&self, item: T) {
-        self.items
-            .lock()
-            .expect("nothing panics while holding this lock")
-            .push_back(item);
+        self.items.lock().push_back(item);
         self.pushed.notify_one();
     }
 
     pub(super) fn try_pop(&self) -> Option<T> {
-        self.items
-            .lock()
-            .expect("nothing panics while holding this lock")
-            .pop_front()
+        self.items.lock().pop_front()
     }
 
     /// Waits for an item. Dropping the future loses none.
