@@ -12,10 +12,9 @@ use api::ApiSettings;
 use clap::Parser;
 use ops::Ops;
 use process::settings::Api;
-use process::{ServeLimits, bind, shutdown};
+use process::{AdminServer, ServeLimits, bind, shutdown};
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 
 /// For many small objects in several threads, mimalloc uses less memory and time than the system allocator.
 #[global_allocator]
@@ -60,9 +59,8 @@ async fn run(settings: &Api) -> Result<()> {
         },
     )?;
     tracing::info!(api = %api.local_addr()?, admin = %admin.local_addr()?, "listening");
-    let stop_admin = CancellationToken::new();
     let health = cluster.health_of_api();
-    let admin_server = tokio::spawn(process::serve_admin(admin, health, stop_admin.clone()));
+    let admin = AdminServer::start(admin, health);
     let router = api::router(
         Ops::new(cluster.ports.clone()),
         cluster.limiter.clone(),
@@ -72,16 +70,10 @@ async fn run(settings: &Api) -> Result<()> {
     let api_server = tokio::spawn(process::serve(api, router, limits, stop.clone()));
 
     stop.cancelled().await;
-    let stopped = tokio::time::timeout(STOP_TIMEOUT, async {
+    let shutdown = async {
         api_server.await.context("the API server panicked")?;
-        cluster.close().await.context("cannot close connections")?;
-        stop_admin.cancel();
-        admin_server.await.context("the admin server panicked")
-    });
-    match stopped.await {
-        Ok(Ok(())) => tracing::info!("stopped"),
-        Ok(Err(error)) => return Err(error),
-        Err(_) => tracing::warn!("stopping took too long; all accepted commands are in the queue"),
-    }
-    Ok(())
+        cluster.close().await.context("cannot close connections")
+    };
+    let consequence = "all accepted commands are in the queue";
+    admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
 }

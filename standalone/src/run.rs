@@ -13,10 +13,9 @@ use api::ApiSettings;
 use ops::Ops;
 use ports::health::Health;
 use process::settings::{Auth, Standalone};
-use process::{ServeLimits, bind, print, shutdown};
+use process::{AdminServer, ServeLimits, bind, print, shutdown};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 
 /// How long shutdown may take after the stop signal.
 const STOP_TIMEOUT: Duration = Duration::from_millis(9_500);
@@ -65,14 +64,9 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
         tracing::debug!(%error, "cannot print the addresses to standard output");
     }
     tracing::info!(api = %api_listener.local_addr()?, admin = %admin_listener.local_addr()?, "ready");
-    let stop_admin = CancellationToken::new();
     let health = Health::of_all(&embedded.ports);
     let ops = Ops::new(embedded.ports.clone());
-    let admin_server = tokio::spawn(process::serve_admin(
-        admin_listener,
-        health,
-        stop_admin.clone(),
-    ));
+    let admin = AdminServer::start(admin_listener, health);
     let webhook_client = Arc::new(HttpWebhookClient::new(&settings.webhooks.networks));
     let webhook_sender = ops.webhook_sender(webhook_client);
     let webhook_task = tokio::spawn(worker::send_webhooks(webhook_sender, stop.clone()));
@@ -81,7 +75,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     let api_server = tokio::spawn(process::serve(api_listener, router, limits, stop.clone()));
 
     stop.cancelled().await;
-    let shutdown = tokio::time::timeout(STOP_TIMEOUT, async {
+    let shutdown = async {
         api_server.await.context("the API server panicked")?;
         webhook_task
             .await
@@ -90,17 +84,8 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
             .stop()
             .await
             .context("cannot finish the accepted commands")?;
-        embedded
-            .close()
-            .await
-            .context("cannot close the database")?;
-        stop_admin.cancel();
-        admin_server.await.context("the admin server panicked")
-    });
-    match shutdown.await {
-        Ok(Ok(())) => tracing::info!("stopped"),
-        Ok(Err(error)) => return Err(error),
-        Err(_) => tracing::warn!("stopping took too long; the next start completes it"),
-    }
-    Ok(())
+        embedded.close().await.context("cannot close the database")
+    };
+    let consequence = "the next start completes it";
+    admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
 }

@@ -1,6 +1,7 @@
-//! The routes of the admin port: liveness, readiness and metrics, and nothing else.
+//! The admin port: liveness, readiness and metrics, and nothing else.
 
 use crate::serve::{ServeLimits, serve};
+use anyhow::{Context, Result};
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -8,17 +9,48 @@ use axum::{Json, Router};
 use http::{StatusCode, header};
 use ports::health::{ComponentHealth, Health, ready};
 use std::fmt::Write;
+use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use wire::{Problem, ProblemType};
 
 /// Only probes, Prometheus and operators connect to the admin port.
 const MAX_CONNECTIONS: u32 = 64;
 
-/// Serves the admin port until `shutdown` is cancelled, like `serve`.
-pub async fn serve_admin(listener: TcpListener, health: Health, shutdown: CancellationToken) {
-    let limits = ServeLimits::connections(MAX_CONNECTIONS);
-    serve(listener, admin_router(health), limits, shutdown).await;
+/// Serves the admin port. It stops last, so that probes get an answer during shutdown.
+pub struct AdminServer {
+    task: JoinHandle<()>,
+    stop: CancellationToken,
+}
+
+impl AdminServer {
+    pub fn start(listener: TcpListener, health: Health) -> Self {
+        let stop = CancellationToken::new();
+        let limits = ServeLimits::connections(MAX_CONNECTIONS);
+        let task = tokio::spawn(serve(listener, admin_router(health), limits, stop.clone()));
+        Self { task, stop }
+    }
+
+    /// Waits for `shutdown`, then stops. If both take longer than `timeout`, logs `consequence`.
+    pub async fn stop_after(
+        self,
+        shutdown: impl Future<Output = Result<()>>,
+        timeout: Duration,
+        consequence: &str,
+    ) -> Result<()> {
+        let both = async {
+            shutdown.await?;
+            self.stop.cancel();
+            self.task.await.context("the admin server panicked")
+        };
+        match tokio::time::timeout(timeout, both).await {
+            Ok(Ok(())) => tracing::info!("stopped"),
+            Ok(Err(error)) => return Err(error),
+            Err(_) => tracing::warn!("stopping took too long; {consequence}"),
+        }
+        Ok(())
+    }
 }
 
 /// Serves `GET /livez`, `/readyz` and `/metrics`, without authentication. Only operators should have access to the

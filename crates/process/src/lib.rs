@@ -9,7 +9,7 @@ mod serve;
 pub mod settings;
 pub mod shutdown;
 
-pub use admin::{admin_router, serve_admin};
+pub use admin::{AdminServer, admin_router};
 pub use command_line::is_known;
 pub use run::{
     bind, block_on, block_on_one_thread, print, run, start_logging, start_traces, warn_of_plaintext,

@@ -13,7 +13,7 @@ use ops::{Ops, reindex};
 use ports::Rebuild;
 use ports::retry::retry;
 use process::settings::Worker;
-use process::shutdown;
+use process::{AdminServer, shutdown};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -34,13 +34,8 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     let sends_webhooks = role.sends_webhooks();
     tracing::info!(?queues, sends_webhooks, admin = %admin_listener.local_addr()?, "consuming");
     let consumes_indexing = role.queues().contains(&Queue::Indexing);
-    let stop_admin = CancellationToken::new();
     let health = cluster.health_of_worker(consumes_indexing);
-    let admin_server = tokio::spawn(process::serve_admin(
-        admin_listener,
-        health,
-        stop_admin.clone(),
-    ));
+    let admin = AdminServer::start(admin_listener, health);
     let index_task =
         consumes_indexing.then(|| tokio::spawn(maintain_index(cluster.clone(), stop.clone())));
     let webhook_task = sends_webhooks.then(|| {
@@ -51,7 +46,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());
 
     stop.cancelled().await;
-    let shutdown = tokio::time::timeout(STOP_TIMEOUT, async {
+    let shutdown = async {
         consumers
             .stop()
             .await
@@ -66,16 +61,10 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
                 .await
                 .context("the task that sends webhooks panicked")?;
         }
-        cluster.close().await.context("cannot close connections")?;
-        stop_admin.cancel();
-        admin_server.await.context("the admin server panicked")
-    });
-    match shutdown.await {
-        Ok(Ok(())) => tracing::info!("stopped"),
-        Ok(Err(error)) => return Err(error),
-        Err(_) => tracing::warn!("stopping took too long; unfinished commands will be redelivered"),
-    }
-    Ok(())
+        cluster.close().await.context("cannot close connections")
+    };
+    let consequence = "unfinished commands will be redelivered";
+    admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
 }
 
 /// Creates the search index whenever it is missing, and fills it from the database. Replaces one that was built by
