@@ -9,7 +9,7 @@ pub(crate) mod claims;
 
 use crate::reserver::Reserver;
 use async_trait::async_trait;
-use claims::{Claims, Seen};
+use claims::{Claims, grant};
 use model::error::{Error, Result};
 use model::{ChatKey, Number, Scope, State, Uid};
 use parking_lot::Mutex;
@@ -111,24 +111,7 @@ impl Numbers for MemoryNumbers {
         let Some(existence) = self.existence(scope) else {
             return Ok(NumberGrant::UnknownChat);
         };
-        if let Some(claim) = &claim {
-            match self.claims.lock().begin(claim) {
-                Seen::Before(taken) => return Ok(taken),
-                Seen::Never => {}
-            }
-        }
-        let taken = match existence {
-            State::Deleted => Ok(NumberGrant::Gone),
-            State::Live => self.next(scope).await.map(NumberGrant::Given),
-        };
-        if let Some(claim) = &claim {
-            let mut claims = self.claims.lock();
-            match taken {
-                Ok(NumberGrant::Given(number)) => claims.given(claim.uid, number),
-                _ => claims.forget(claim.uid),
-            }
-        }
-        taken
+        grant(&self.claims, claim, existence, self.next(scope)).await
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {

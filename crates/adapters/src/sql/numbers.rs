@@ -9,7 +9,7 @@
 
 use super::SqlStore;
 use super::sequences::next_number;
-use crate::memory::numbers::claims::{Claims, Seen};
+use crate::memory::numbers::claims::{Claims, grant};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{ChatKey, Number, Scope, State, Uid};
@@ -74,27 +74,12 @@ impl Numbers for SqlNumbers {
         let Some(existence) = self.existence(scope).await? else {
             return Ok(NumberGrant::UnknownChat);
         };
-        if let Some(claim) = &claim {
-            match self.claims.lock().begin(claim) {
-                Seen::Before(grant) => return Ok(grant),
-                Seen::Never => {}
-            }
-        }
-        let grant = match existence {
-            State::Deleted => Ok(NumberGrant::Gone),
-            State::Live => retry(|| self.next(scope)).await.map(NumberGrant::Given),
-        };
-        if let Ok(NumberGrant::Given(_)) = grant {
+        let next = async {
+            let number = retry(|| self.next(scope)).await?;
             metrics::number_assigned(scope);
-        }
-        if let Some(claim) = &claim {
-            let mut claims = self.claims.lock();
-            match grant {
-                Ok(NumberGrant::Given(number)) => claims.given(claim.uid, number),
-                _ => claims.forget(claim.uid),
-            }
-        }
-        grant
+            Ok(number)
+        };
+        grant(&self.claims, claim, existence, next).await
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {

@@ -2,7 +2,9 @@
 //! the row is stored, and for a while after.
 
 use crate::memory::queue::PUBLISH_DEADLINE;
-use model::{Fingerprint, Millis, Number, Uid};
+use model::error::Result;
+use model::{Fingerprint, Millis, Number, State, Uid};
+use parking_lot::Mutex;
 use ports::{IdempotencyClaim, NumberGrant};
 use std::collections::{HashMap, VecDeque};
 
@@ -24,14 +26,40 @@ struct Record {
     at: Millis,
 }
 
-pub(crate) enum Seen {
+enum Seen {
     Never,
     Before(NumberGrant),
 }
 
+/// Answers a repeated claim from its record. Otherwise takes the `next` number, if the scope is
+/// live, and records it for the claim.
+pub(crate) async fn grant(
+    claims: &Mutex<Claims>,
+    claim: Option<IdempotencyClaim>,
+    existence: State,
+    next: impl Future<Output = Result<Number>>,
+) -> Result<NumberGrant> {
+    if let Some(claim) = &claim
+        && let Seen::Before(grant) = claims.lock().begin(claim)
+    {
+        return Ok(grant);
+    }
+    let grant = match existence {
+        State::Deleted => Ok(NumberGrant::Gone),
+        State::Live => next.await.map(NumberGrant::Given),
+    };
+    if let Some(claim) = &claim {
+        match grant {
+            Ok(NumberGrant::Given(number)) => claims.lock().given(claim.uid, number),
+            _ => claims.lock().forget(claim.uid),
+        }
+    }
+    grant
+}
+
 impl Claims {
     /// Records a claim. If there was one with this uid before, returns its result.
-    pub(crate) fn begin(&mut self, claim: &IdempotencyClaim) -> Seen {
+    fn begin(&mut self, claim: &IdempotencyClaim) -> Seen {
         let deadline_ms = i64::try_from(PUBLISH_DEADLINE.as_millis()).unwrap_or(i64::MAX);
         if let Some(record) = self.by_uid.get_mut(&claim.uid) {
             let left_ms = record.at.get() + deadline_ms - claim.now.get();
@@ -66,7 +94,7 @@ impl Claims {
         Seen::Never
     }
 
-    pub(crate) fn given(&mut self, uid: Uid, number: Number) {
+    fn given(&mut self, uid: Uid, number: Number) {
         if let Some(record) = self.by_uid.get_mut(&uid) {
             record.number = Some(number);
         }
@@ -96,7 +124,7 @@ impl Claims {
         record.filter(|record| record.number == Some(number))
     }
 
-    pub(crate) fn forget(&mut self, uid: Uid) {
+    fn forget(&mut self, uid: Uid) {
         self.by_uid.remove(&uid);
         self.oldest_first.retain(|kept| *kept != uid);
     }
