@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// A query of a panel.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Query {
+pub struct PanelQuery {
     /// The titles of the dashboard and of the panel.
     pub panel: String,
     pub expression: String,
@@ -57,12 +57,12 @@ pub fn dashboards() -> Vec<Value> {
 }
 
 /// The queries of all panels.
-pub fn queries() -> Vec<Query> {
+pub fn queries() -> Vec<PanelQuery> {
     let mut queries = Vec::new();
     for dashboard in dashboards() {
         for panel in list(&dashboard["panels"]) {
             let panel_name = format!("{} / {}", text(&dashboard["title"]), text(&panel["title"]));
-            queries.extend(list(&panel["targets"]).map(|target| Query {
+            queries.extend(list(&panel["targets"]).map(|target| PanelQuery {
                 panel: panel_name.clone(),
                 expression: text(&target["expr"]).to_owned(),
             }));

@@ -98,7 +98,7 @@ impl Backend {
     }
 }
 
-type Query = sqlx::query::Query<'static, Any, sqlx::any::AnyArguments>;
+type SqlQuery = sqlx::query::Query<'static, Any, sqlx::any::AnyArguments>;
 
 impl Store for SqlStore {}
 

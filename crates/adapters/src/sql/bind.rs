@@ -3,7 +3,7 @@
 //! A key binds its columns in order, and a tuple or slice its items. The trait is not that of sqlx,
 //! which only `model` could implement for these types, and `model` knows no driver.
 
-use super::Query;
+use super::SqlQuery;
 use super::decode::{counted_columns, state_code};
 use model::rows::{Count, CountKey};
 use model::{
@@ -12,21 +12,21 @@ use model::{
 };
 
 pub(super) trait Bind {
-    fn bind_to(&self, query: Query) -> Query;
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery;
 }
 
 /// Implements `Bind` for types of one column and for their options, given what SQL stores.
 macro_rules! stored_as {
     ($($type:ty: |$value:ident| $stored:expr;)*) => {$(
         impl Bind for $type {
-            fn bind_to(&self, query: Query) -> Query {
+            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
                 let $value = self;
                 query.bind($stored)
             }
         }
 
         impl Bind for Option<$type> {
-            fn bind_to(&self, query: Query) -> Query {
+            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
                 query.bind(self.as_ref().map(|$value| $stored))
             }
         }
@@ -60,55 +60,55 @@ stored_as! {
 }
 
 impl Bind for str {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         query.bind(self.to_owned())
     }
 }
 
 impl Bind for ChatKey {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         (self.app, self.number).bind_to(query)
     }
 }
 
 impl Bind for MessageKey {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         (self.chat, self.number).bind_to(query)
     }
 }
 
 impl Bind for CountKey {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         counted_columns(*self).bind_to(query)
     }
 }
 
 impl Bind for Count {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         (self.n, self.bytes).bind_to(query)
     }
 }
 
 impl<T: Bind + ?Sized> Bind for &T {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         T::bind_to(self, query)
     }
 }
 
 impl<T: Bind> Bind for [T] {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         self.iter().fold(query, |query, item| item.bind_to(query))
     }
 }
 
 impl<T: Bind> Bind for Vec<T> {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         self[..].bind_to(query)
     }
 }
 
 impl Bind for () {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         query
     }
 }
@@ -118,7 +118,7 @@ macro_rules! tuples {
     () => {};
     ($first:ident $($rest:ident)*) => {
         impl<$first: Bind, $($rest: Bind),*> Bind for ($first, $($rest),*) {
-            fn bind_to(&self, query: Query) -> Query {
+            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
                 #[expect(non_snake_case, reason = "the values are named after their types")]
                 let ($first, $($rest),*) = self;
                 ($($rest,)*).bind_to($first.bind_to(query))

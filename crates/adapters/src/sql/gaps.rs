@@ -3,7 +3,7 @@
 use super::bind::Bind;
 use super::decode::ColumnReader;
 use super::statement::insert;
-use super::{Query, SqlStore, Tx};
+use super::{SqlQuery, SqlStore, Tx};
 use model::error::Result;
 use model::{Gap, Millis, Number, Scope};
 use ports::Explanation;
@@ -53,7 +53,7 @@ pub(super) fn present_sql(scope: Scope) -> Option<&'static str> {
 pub(super) struct NumberRange(pub(super) Scope, pub(super) u64, pub(super) u64);
 
 impl Bind for NumberRange {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         match *self {
             Self(Scope::Chats(app), lo, hi) => (app, lo, hi).bind_to(query),
             Self(Scope::Messages(chat) | Scope::Revs(chat), lo, hi) => {

@@ -4,7 +4,7 @@
 
 #![deny(unused_variables)]
 
-use super::Query;
+use super::SqlQuery;
 use super::bind::Bind;
 use super::decode::ColumnReader;
 use model::error::Result;
@@ -70,7 +70,7 @@ impl TextColumns {
 }
 
 impl Bind for ChatRow {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         let Self {
             key,
             uid,
@@ -103,7 +103,7 @@ impl Bind for ChatRow {
 }
 
 impl Bind for MessageRow {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         let Self {
             key,
             alias_of,

@@ -6,7 +6,7 @@ use super::bind::Bind;
 use super::decode::{ColumnReader, LIVE, damaged};
 use super::list::skip_damaged;
 use super::statement::insert;
-use super::{Query, SqlStore, Tx};
+use super::{SqlQuery, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
@@ -166,7 +166,7 @@ async fn create(
 /// Binds `last, mark, enabled, test_requested, failures, failing_since, next_attempt_at,
 /// last_success_at, last_error`.
 impl Bind for WebhookState {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         let Self {
             last,
             enabled,
@@ -194,7 +194,7 @@ fn assignment(change: &WebhookChange) -> &'static str {
 
 /// Binds the values for `assignment`.
 impl Bind for WebhookChange {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         match self {
             Self::Url(url) => url.as_str().bind_to(query),
             Self::Enabled(enabled) => enabled.bind_to(query),

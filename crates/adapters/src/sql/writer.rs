@@ -12,7 +12,7 @@ use super::keys::{CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
-use super::{Query, SqlStore, Tx};
+use super::{SqlQuery, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ExistingRows, Keys, LedgerEntry, Plan, Precondition};
@@ -199,13 +199,13 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
 }
 
 impl Bind for LedgerEntry {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         (self.counted, self.change).bind_to(query)
     }
 }
 
 impl Bind for Precondition {
-    fn bind_to(&self, query: Query) -> Query {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         (self.chat, self.rev, self.held, self.checked_at).bind_to(query)
     }
 }
