@@ -190,8 +190,10 @@ async fn edit_chat(
         return Ok(wait.add_to(shown(StatusCode::OK, chat)));
     };
     let options = headers.into_options(tenant.origin());
-    let change = api.ops.edit_chat(tenant.id, chat, edit, key, options);
-    let change = change.await?;
+    let change = api
+        .ops
+        .edit_chat(tenant.id, chat, edit, key, options)
+        .await?;
     let result = change.result.map(|chat| shown(StatusCode::OK, chat));
     let response = result_or_accepted(result, StatusCode::ACCEPTED, path, change.accepted);
     Ok(wait.add_to(response))
@@ -218,8 +220,8 @@ async fn delete_chat(
 ) -> Result<Response, HttpProblem> {
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());
-    let deletion = api.ops.delete_chat(tenant.id, chat, options);
-    Ok(wait.add_to(deleted(tenant.uri.path(), deletion.await?)))
+    let deletion = api.ops.delete_chat(tenant.id, chat, options).await?;
+    Ok(wait.add_to(deleted(tenant.uri.path(), deletion)))
 }
 
 /// List gaps: numbers that were taken but never stored.

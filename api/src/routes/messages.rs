@@ -350,8 +350,8 @@ async fn edit_message(
     let options = headers.into_options(tenant.origin());
     let change = api
         .ops
-        .edit_message(tenant.id, chat, number, edit, key, options);
-    let change = change.await?;
+        .edit_message(tenant.id, chat, number, edit, key, options)
+        .await?;
     let result = change.result.map(|message| shown(StatusCode::OK, message));
     let response = result_or_accepted(result, StatusCode::ACCEPTED, path, change.accepted);
     Ok(wait.add_to(response))
@@ -381,8 +381,11 @@ async fn delete_message(
         .await?;
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());
-    let deletion = api.ops.delete_message(tenant.id, chat, number, options);
-    Ok(wait.add_to(deleted(tenant.uri.path(), deletion.await?)))
+    let deletion = api
+        .ops
+        .delete_message(tenant.id, chat, number, options)
+        .await?;
+    Ok(wait.add_to(deleted(tenant.uri.path(), deletion)))
 }
 
 /// Show the status of a message.

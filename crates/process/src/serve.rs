@@ -104,8 +104,7 @@ pub async fn serve(
     for (connection, _) in connections.open.values() {
         connection.close.cancel();
     }
-    let all_end = timeout(STOP_TIMEOUT, connections.all_end());
-    if all_end.await.is_err() {
+    if timeout(STOP_TIMEOUT, connections.all_end()).await.is_err() {
         tracing::warn!("aborting requests that did not finish in time");
     }
     connections.tasks.shutdown().await;
