@@ -1,4 +1,4 @@
-//! Checks that a response to one tenant never contains data of another (I8): on every route, with foreign
+//! Checks that a response to one tenant never contains data of another: on every route, with foreign
 //! tokens, keys, numbers and cursors.
 
 use crate::operations::DOCUMENT;

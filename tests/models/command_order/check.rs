@@ -8,11 +8,11 @@ use model::command::Command;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Violation {
-    /// I1: an accepted number does not resolve to a message.
+    /// An accepted number does not resolve to a message.
     AcceptedLost,
-    /// I6: a count is not the number of live rows.
+    /// A count is not the number of live rows.
     CountDrift,
-    /// I7: the index does not show the current state of a row.
+    /// The index does not show the current state of a row.
     NotIndexed,
     /// A row differs from what its commands produce in the order of their revs.
     EditLost,

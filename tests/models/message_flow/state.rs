@@ -118,17 +118,17 @@ pub(super) const REQUEST_OUTCOMES: [RequestOutcome; 5] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Violation {
-    /// I1: an accepted number does not resolve to a row of its message.
+    /// An accepted number does not resolve to a row of its message.
     AcceptedLost,
-    /// I2: one key, two rows.
+    /// One key, two rows.
     TwoRows,
-    /// I3: one number, two messages.
+    /// One number, two messages.
     NumberShared,
-    /// I6: the count is not the number of rows.
+    /// The count is not the number of rows.
     CountDrift,
-    /// I7: a row that is never found.
+    /// A row that is never found.
     NeverIndexed,
-    /// I10: a create was acknowledged, but is neither a row nor a dead letter.
+    /// A create was acknowledged, but is neither a row nor a dead letter.
     SilentAck,
 }
 

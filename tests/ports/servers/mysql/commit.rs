@@ -1,4 +1,4 @@
-//! A connection that breaks at COMMIT (W33): the outcome is unknown until the command is applied again. And a process that
+//! A connection that breaks at COMMIT: the outcome is unknown until the command is applied again. And a process that
 //! is suspended before its COMMIT.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]

@@ -1,4 +1,4 @@
-//! A replica that takes over may lack the last numbers (W10), and the old master may keep running beside it.
+//! A replica that takes over may lack the last numbers, and the old master may keep running beside it.
 
 use super::private_redis::PrivateRedis;
 use adapters::redis::RedisNumbers;
