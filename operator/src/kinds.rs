@@ -2,8 +2,11 @@
 
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
+use strum::{EnumIter, EnumString, IntoStaticStr};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, EnumIter, EnumString, IntoStaticStr,
+)]
 pub enum Kind {
     ServiceAccount,
     ConfigMap,
@@ -22,77 +25,49 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 12] = [
-        Self::ServiceAccount,
-        Self::ConfigMap,
-        Self::NetworkPolicy,
-        Self::Service,
-        Self::PodDisruptionBudget,
-        Self::Job,
-        Self::Deployment,
-        Self::HorizontalPodAutoscaler,
-        Self::CronJob,
-        Self::Ingress,
-        Self::HTTPRoute,
-        Self::PodMonitor,
-    ];
     /// Kinds that are not installed in every cluster. Their objects are listed, because a watch of a missing kind
     /// would fail forever.
     pub const OPTIONAL: [Self; 2] = [Self::HTTPRoute, Self::PodMonitor];
 
     /// The value of `kind` in a document.
     pub fn name(self) -> &'static str {
-        self.parts().2
+        self.into()
     }
 
     /// The value of `apiVersion` in a document.
     pub fn api_version(self) -> String {
         match self.parts() {
-            ("", version, ..) => version.to_owned(),
-            (group, version, ..) => format!("{group}/{version}"),
+            ("", version, _) => version.to_owned(),
+            (group, version, _) => format!("{group}/{version}"),
         }
     }
 
     pub fn resource(self) -> ApiResource {
-        let (group, version, kind, plural) = self.parts();
-        ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
+        let (group, version, plural) = self.parts();
+        let kind = GroupVersionKind::gvk(group, version, self.name());
+        ApiResource::from_gvk_with_plural(&kind, plural)
     }
 
     /// The kind of a document. `None` if it is not in the list.
     pub fn of(document: &Value) -> Option<Self> {
-        let kind = document["kind"].as_str()?;
-        Self::ALL.into_iter().find(|known| known.name() == kind)
+        document["kind"].as_str()?.parse().ok()
     }
 
-    fn parts(self) -> (&'static str, &'static str, &'static str, &'static str) {
+    /// The group, the version and the plural.
+    fn parts(self) -> (&'static str, &'static str, &'static str) {
         match self {
-            Self::ServiceAccount => ("", "v1", "ServiceAccount", "serviceaccounts"),
-            Self::ConfigMap => ("", "v1", "ConfigMap", "configmaps"),
-            Self::Service => ("", "v1", "Service", "services"),
-            Self::NetworkPolicy => (
-                "networking.k8s.io",
-                "v1",
-                "NetworkPolicy",
-                "networkpolicies",
-            ),
-            Self::Ingress => ("networking.k8s.io", "v1", "Ingress", "ingresses"),
-            Self::PodDisruptionBudget => (
-                "policy",
-                "v1",
-                "PodDisruptionBudget",
-                "poddisruptionbudgets",
-            ),
-            Self::Job => ("batch", "v1", "Job", "jobs"),
-            Self::CronJob => ("batch", "v1", "CronJob", "cronjobs"),
-            Self::Deployment => ("apps", "v1", "Deployment", "deployments"),
-            Self::HorizontalPodAutoscaler => (
-                "autoscaling",
-                "v2",
-                "HorizontalPodAutoscaler",
-                "horizontalpodautoscalers",
-            ),
-            Self::HTTPRoute => ("gateway.networking.k8s.io", "v1", "HTTPRoute", "httproutes"),
-            Self::PodMonitor => ("monitoring.coreos.com", "v1", "PodMonitor", "podmonitors"),
+            Self::ServiceAccount => ("", "v1", "serviceaccounts"),
+            Self::ConfigMap => ("", "v1", "configmaps"),
+            Self::Service => ("", "v1", "services"),
+            Self::NetworkPolicy => ("networking.k8s.io", "v1", "networkpolicies"),
+            Self::Ingress => ("networking.k8s.io", "v1", "ingresses"),
+            Self::PodDisruptionBudget => ("policy", "v1", "poddisruptionbudgets"),
+            Self::Job => ("batch", "v1", "jobs"),
+            Self::CronJob => ("batch", "v1", "cronjobs"),
+            Self::Deployment => ("apps", "v1", "deployments"),
+            Self::HorizontalPodAutoscaler => ("autoscaling", "v2", "horizontalpodautoscalers"),
+            Self::HTTPRoute => ("gateway.networking.k8s.io", "v1", "httproutes"),
+            Self::PodMonitor => ("monitoring.coreos.com", "v1", "podmonitors"),
         }
     }
 }

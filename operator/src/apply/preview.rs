@@ -12,6 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Api, Client};
 use std::collections::BTreeSet;
+use strum::IntoEnumIterator;
 
 /// What applying a system would change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,7 +66,7 @@ pub async fn preview(
     let uid = system.uid.as_deref().unwrap_or_default();
     let installed = Discovery::default().installed_kinds(client, now).await?;
     let is_known = |kind: &Kind| !Kind::OPTIONAL.contains(kind) || installed.contains(kind);
-    let mut kinds: BTreeSet<_> = Kind::ALL.into_iter().filter(is_known).collect();
+    let mut kinds: BTreeSet<_> = Kind::iter().filter(is_known).collect();
     // The only Jobs are migrations.
     kinds.remove(&Kind::Job);
     let (namespace, name) = (&system.namespace, &system.name);

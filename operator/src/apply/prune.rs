@@ -1,4 +1,4 @@
-//! Deletes children that no longer belong to a system. Only kinds in `Kind::ALL` and objects owned by the
+//! Deletes children that no longer belong to a system. Only kinds in `Kind` and objects owned by the
 //! system's uid are considered. Each object is read again before it is deleted, because the index may be
 //! outdated.
 

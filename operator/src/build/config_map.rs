@@ -2,7 +2,7 @@
 //! addresses and keys: those are mounted as files (`pod/files.rs`).
 
 use super::{meta, pod};
-use crate::crd::{ChatSystemSpec, ExposureType, LogLevel, NumberingMode, RateLimit, TlsMode};
+use crate::crd::{ChatSystemSpec, ExposureType, NumberingMode, RateLimit, TlsMode};
 use crate::names::config_map_name;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{ConfigMap, EnvVar};
@@ -44,7 +44,7 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
             "CHAT_EXPECTED_REPLICAS",
             expected_replicas(spec).to_string(),
         ),
-        ("CHAT_LOG", log_level(spec.log_level).to_owned()),
+        ("CHAT_LOG", spec.log_level.to_string()),
     ]);
     let optional = [
         ("CHAT_TLS_INSECURE", plaintext_servers(spec).join(",")),
@@ -74,16 +74,6 @@ fn numbering(mode: NumberingMode) -> &'static str {
     match mode {
         NumberingMode::Redis => "redis",
         NumberingMode::MySQL => "mysql",
-    }
-}
-
-fn log_level(level: LogLevel) -> &'static str {
-    match level {
-        LogLevel::Error => "error",
-        LogLevel::Warn => "warn",
-        LogLevel::Info => "info",
-        LogLevel::Debug => "debug",
-        LogLevel::Trace => "trace",
     }
 }
 

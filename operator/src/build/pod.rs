@@ -4,7 +4,7 @@
 mod files;
 
 use super::{meta, service_accounts};
-use crate::crd::{ChatSystemSpec, Placement, PullPolicy};
+use crate::crd::{ChatSystemSpec, Placement};
 use crate::names::{Component, config_map_name};
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{
@@ -105,11 +105,6 @@ fn complete_container(
         _ => ("chat-worker", digests.map(|digests| &digests.worker)),
     };
     let digest = digest.map_or_else(String::new, |digest| format!("@{digest}"));
-    let pull_policy = match image.pull_policy {
-        PullPolicy::IfNotPresent => "IfNotPresent",
-        PullPolicy::Always => "Always",
-        PullPolicy::Never => "Never",
-    };
     let mut env = files::environment(system, component);
     env.extend(merge_env(&template.env, component_env));
     Container {
@@ -118,7 +113,7 @@ fn complete_container(
             "{}/{program}:{}{digest}",
             image.registry, system.spec.version
         )),
-        image_pull_policy: Some(pull_policy.to_owned()),
+        image_pull_policy: Some(image.pull_policy.to_string()),
         env_from: Some(vec![EnvFromSource {
             config_map_ref: Some(ConfigMapEnvSource {
                 name: config_map_name(&system.name),

@@ -11,6 +11,7 @@ use kube::KubeSchema;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use strum::Display;
 
 /// Source of the images.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -56,7 +57,9 @@ pub struct ImageDigests {
     pub worker: String,
 }
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Display,
+)]
 pub enum PullPolicy {
     #[default]
     IfNotPresent,
@@ -64,7 +67,10 @@ pub enum PullPolicy {
     Never,
 }
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Display,
+)]
+#[strum(serialize_all = "lowercase")]
 pub enum LogLevel {
     Error,
     Warn,

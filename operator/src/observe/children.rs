@@ -28,6 +28,7 @@ use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Debug;
 use std::sync::Arc;
+use strum::IntoEnumIterator;
 
 /// The page size of the initial lists. It is small because a whole Deployment takes a hundred times the
 /// memory of what is kept of it.
@@ -90,7 +91,7 @@ impl Children {
     pub fn unread(&self) -> Vec<Kind> {
         let index = self.0.lock();
         let is_unread = |kind: &Kind| !Kind::OPTIONAL.contains(kind) && !index.read.contains(kind);
-        Kind::ALL.into_iter().filter(is_unread).collect()
+        Kind::iter().filter(is_unread).collect()
     }
 
     /// Watches every kind that is not optional, in one namespace or in all of them. The streams return the systems that

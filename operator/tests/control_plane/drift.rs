@@ -19,6 +19,7 @@ use kube::api::{
 use operator::kinds::Kind;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use strum::IntoEnumIterator;
 
 /// A merge patch that changes a field of the operator. `None` if its fields are immutable.
 fn unwanted_change(kind: Kind) -> Option<Value> {
@@ -47,7 +48,7 @@ fn unwanted_change(kind: Kind) -> Option<Value> {
 /// All objects that carry the operator's label, with their kind and API.
 async fn children(namespace: &TestNamespace) -> Vec<(Kind, Api<DynamicObject>, DynamicObject)> {
     let mut children = Vec::new();
-    for kind in Kind::ALL {
+    for kind in Kind::iter() {
         let resource = kind.resource();
         let api = namespace.dynamic_api(&resource.api_version, &resource.kind, &resource.plural);
         let managed = ListParams::default().labels("app.kubernetes.io/managed-by=chat-operator");
@@ -106,7 +107,7 @@ fn every_changed_or_deleted_child_is_restored() {
             switch_to_http_route(&namespace).await;
             change_and_delete_children(&namespace, &mut tested).await;
             let kinds: BTreeSet<_> = tested.iter().map(|(kind, _)| *kind).collect();
-            assert_eq!(kinds.len(), Kind::ALL.len());
+            assert_eq!(kinds.len(), Kind::iter().len());
         };
         control_plane.in_a_namespace(test).await;
     });
@@ -264,7 +265,7 @@ fn children_that_another_operator_version_has_left_are_deleted() {
                     create_leftover(kind, &api, object).await;
                 }
             }
-            assert_eq!(kinds.len(), Kind::ALL.len() - 1);
+            assert_eq!(kinds.len(), Kind::iter().len() - 1);
             // Optional kinds are not watched, so the operator sees them only in its next complete reconcile.
             namespace.trigger_reconcile().await;
             wait_until_restored(&namespace, &before, "leftovers are deleted").await;

@@ -9,6 +9,7 @@ use operator::kinds::Kind;
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use strum::IntoEnumIterator;
 
 /// Objects by kind and name, such as `Ingress acme-api`.
 pub(crate) type State = BTreeMap<String, Value>;
@@ -18,7 +19,7 @@ pub(crate) type State = BTreeMap<String, Value>;
 /// listed.
 pub(crate) async fn state(namespace: &TestNamespace) -> State {
     let mut state = State::new();
-    for kind in Kind::ALL {
+    for kind in Kind::iter() {
         let resource = kind.resource();
         let api = namespace.dynamic_api(&resource.api_version, &resource.kind, &resource.plural);
         let objects = match api.list(&ListParams::default()).await {

@@ -18,6 +18,7 @@ use operator::names::Component;
 use operator::validate::{Observed, validate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use strum::IntoEnumIterator;
 
 #[test]
 fn the_children_of_the_samples_equal_the_committed_files() {
@@ -120,7 +121,7 @@ fn every_child_and_every_template_has_the_common_labels_and_annotations() {
             assert_eq!([label, annotation], ["shop", "messaging"], "{object}");
         }
     }
-    assert_eq!(kinds, Kind::ALL.into());
+    assert_eq!(kinds, Kind::iter().collect());
 }
 
 #[test]
