@@ -3,6 +3,7 @@
 
 mod administration;
 mod applications;
+mod chats;
 mod deleting;
 mod earlier_systems;
 mod idempotency;
@@ -65,6 +66,7 @@ async fn check_everything(addresses: &Addresses) {
     let client = Client::new(addresses).await;
     administration::health_endpoints_report_ready(&client).await;
     applications::applications_are_created_shown_and_renamed(&client).await;
+    chats::chats_are_edited(&client).await;
     messages::accepted_messages_are_never_missing(&client).await;
     messages::messages_are_edited_and_deleted(&client).await;
     messages::messages_keep_every_field(&client).await;

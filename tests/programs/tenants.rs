@@ -59,6 +59,7 @@ pub(crate) async fn check_tenants(count: usize) {
     wrong_keys_get_the_same_response_as_no_key(&tenants, &operations).await;
     numbers_of_others_get_the_same_response_as_unknown_numbers(&tenants, &operations).await;
     words_of_others_are_not_found(&tenants).await;
+    own_reads_contain_nothing_of_others(&tenants, &operations).await;
     cursors_of_administrators_give_no_access(&admin, &tenants).await;
 
     let after = readable_data(&tenants).await;
@@ -180,7 +181,9 @@ async fn attempt(client: &Client, (method, template): &Operation<'_>, at: Target
         .replace("{token}", at.token)
         .replace("{chat_number}", &at.chat.to_string())
         .replace("{message_number}", &at.message.to_string())
-        .replace("{key_id}", at.key_id);
+        .replace("{key_id}", at.key_id)
+        .replace("{webhook_id}", at.key_id)
+        .replace("{user}", "ada");
     if template.ends_with("/search") {
         path += &format!("?query={}", at.word);
     }
@@ -387,6 +390,21 @@ async fn words_of_others_are_not_found(tenants: &[Tenant]) {
                     .await
                     .expect(200);
                 assert_eq!(response.body["total"], 0, "{query}: {response:?}");
+            }
+        }
+    }
+}
+
+async fn own_reads_contain_nothing_of_others(tenants: &[Tenant], operations: &[Operation<'_>]) {
+    for operation in within_applications(operations).filter(|(method, _)| *method == Method::GET) {
+        for own in tenants {
+            let response = attempt(&own.client, operation, Target::first_message_of(own)).await;
+            let received = format!("{operation:?}: {response:?}");
+            assert!(matches!(response.status, 200 | 403 | 404), "{received}");
+            for other in tenants.iter().filter(|other| other.token != own.token) {
+                for secret in [other.canary.as_str(), &other.token, other.key_id()] {
+                    assert!(!received.contains(secret), "{secret} is in {received}");
+                }
             }
         }
     }

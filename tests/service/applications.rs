@@ -1,54 +1,9 @@
-//! Applications, their keys and quotas.
+//! Applications: their list, invalid names, and quotas.
 
 use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use http::Method;
 use serde_json::{Value, json};
-use testkit::client::{application_of, token_of};
-
-#[tokio::test]
-async fn an_application_is_created_shown_renamed_and_deleted() {
-    let system = start_system().await;
-    let created = system
-        .post("/api/v1/applications", json!({ "name": "Café" }))
-        .await
-        .expect(201);
-    let path = created.location();
-    assert_eq!(
-        path,
-        format!("/api/v1/applications/{}", created.string("token"))
-    );
-    assert_eq!(created.body["name"], "Café");
-    assert!(created.string("api_key").starts_with("cs_"));
-
-    let shown = system.get(&path).await.expect(200);
-    assert_eq!(shown.body["chats_count"], 0);
-    assert!(shown.body.get("api_key").is_none());
-
-    assert_eq!(
-        system
-            .patch(&path, json!({ "name": "b" }))
-            .await
-            .expect(200)
-            .body["name"],
-        "b"
-    );
-    let put = system
-        .put(&path, json!({ "app": { "name": "c" } }))
-        .await
-        .expect(200);
-    assert_eq!(put.body["name"], "c");
-
-    assert_eq!(
-        system.delete(&path).await.expect(202).body["status"],
-        "processing"
-    );
-    system.get(&path).await.expect_problem(404, "not-found");
-    system.delete(&path).await.expect_problem(404, "not-found");
-    system
-        .get(&format!("{path}/chats"))
-        .await
-        .expect_problem(404, "not-found");
-}
+use testkit::client::application_of;
 
 #[tokio::test]
 async fn applications_are_listed_in_pages_newest_last() {
@@ -106,102 +61,6 @@ async fn applications_are_listed_in_pages_newest_last() {
         .get("/applications?page=0&per_page=101")
         .await
         .expect_invalid(&["page", "per_page"]);
-}
-
-#[tokio::test]
-async fn an_application_is_served_under_both_base_paths_and_under_apps() {
-    let system = start_system().await;
-    let path = system.create_application().await;
-    let token = token_of(&path);
-    let expected = system.get(&path).await.expect(200).text;
-    for base in ["/applications", "/apps", "/api/v1/apps"] {
-        assert_eq!(
-            system
-                .get(&format!("{base}/{token}"))
-                .await
-                .expect(200)
-                .text,
-            expected
-        );
-    }
-    let created = system
-        .post(&format!("/apps/{token}/chats"), json!({}))
-        .await
-        .expect(201);
-    assert_eq!(created.location(), format!("/apps/{token}/chats/1"));
-    system.get(&created.location()).await.expect(200);
-}
-
-#[tokio::test]
-async fn a_key_is_rotated_listed_and_revoked() {
-    let system = System::with(with_keys()).await;
-    let created = system.create_application_with_key().await;
-    let (path, first) = (created.location(), created.string("api_key").to_owned());
-    let keys = format!("{path}/keys");
-
-    system
-        .call(Method::POST, &keys)
-        .key(&first)
-        .idempotency_key("k")
-        .send()
-        .await
-        .expect_invalid(&["Idempotency-Key"]);
-    let rotated = system
-        .call(Method::POST, &keys)
-        .key(&first)
-        .send()
-        .await
-        .expect(201);
-    let second = rotated.string("api_key").to_owned();
-    assert_ne!(first, second);
-    assert_eq!(rotated.body["token"], created.body["token"]);
-    system
-        .call(Method::POST, &keys)
-        .key(&first)
-        .send()
-        .await
-        .expect_invalid(&["keys"]);
-
-    let listed = system.with_key(&second).get(&keys).await.expect(200);
-    assert_eq!(listed.body["data"].as_array().unwrap().len(), 2);
-    assert!(!listed.text.contains(&first) && !listed.text.contains(&second));
-
-    let first_id = first.split('_').nth(1).unwrap();
-    let revoke = |key: &str| {
-        system
-            .call(Method::DELETE, &format!("{keys}/{first_id}"))
-            .key(key)
-    };
-    revoke(&second).send().await.expect(204);
-    system
-        .with_key(&first)
-        .get(&path)
-        .await
-        .expect_problem(401, "unauthenticated");
-    system.with_key(&second).get(&path).await.expect(200);
-    revoke(&second)
-        .send()
-        .await
-        .expect_problem(404, "not-found");
-    system
-        .call(Method::DELETE, &format!("{keys}/nonsense"))
-        .key(&second)
-        .send()
-        .await
-        .expect_problem(404, "not-found");
-
-    let listed = system.with_key(ADMIN_KEY).get(&keys).await.expect(200);
-    let revoked = listed.body["data"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter(|key| !key["revoked_at"].is_null());
-    assert_eq!(
-        revoked
-            .map(|key| key["id"].as_str().unwrap())
-            .collect::<Vec<_>>(),
-        [first_id]
-    );
 }
 
 #[tokio::test]

@@ -1,75 +1,8 @@
-//! Chats and gaps.
+//! Unusual and invalid requests for chats.
 
 use crate::system::start_system;
 use http::Method;
 use serde_json::json;
-use testkit::client::token_of;
-
-#[tokio::test]
-async fn a_chat_is_accepted_shown_edited_and_deleted() {
-    let system = start_system().await;
-    let application = system.create_application().await;
-    let body = json!({ "chat": { "name": "general", "metadata": { "topic": "billing" } } });
-    let created = system
-        .post(&format!("{application}/chats"), body)
-        .await
-        .expect(201);
-    assert_eq!(
-        (&created.body["number"], &created.body["rev"]),
-        (&json!(1), &json!(0))
-    );
-    assert_eq!(created.body["status"], "processing");
-    let path = created.location();
-
-    let shown = system.get(&path).await.expect(200);
-    assert_eq!(shown.body["id"], created.body["id"]);
-    assert_eq!(shown.body["metadata"], json!({ "topic": "billing" }));
-    assert_eq!(
-        system.get(&application).await.expect(200).body["chats_count"],
-        1
-    );
-
-    let edited = system
-        .patch(&path, json!({ "name": null }))
-        .await
-        .expect(202);
-    assert_eq!(edited.location(), path);
-    assert_eq!(edited.body["id"], created.body["id"]);
-    let shown = system
-        .get_until(&path, |shown| shown.body["name"].is_null())
-        .await
-        .expect(200);
-    assert_eq!(
-        shown.body["metadata"],
-        json!({ "topic": "billing" }),
-        "a field that was not sent is not changed"
-    );
-    assert_eq!(shown.body["rev"], edited.body["rev"]);
-    system
-        .put(&path, json!({ "metadata": null }))
-        .await
-        .expect(202);
-
-    system.delete(&path).await.expect(202);
-    system
-        .get_until(&path, |shown| shown.status == 410)
-        .await
-        .expect_problem(410, "gone");
-    for gone in [
-        system.delete(&path).await,
-        system.patch(&path, json!({ "name": "x" })).await,
-    ] {
-        gone.expect_problem(410, "gone");
-    }
-    system
-        .post(&format!("{path}/messages"), json!({ "content": "x" }))
-        .await
-        .expect_problem(410, "gone");
-    system
-        .get(&format!("{path}/messages"))
-        .await
-        .expect_problem(410, "gone");
-}
 
 #[tokio::test]
 async fn a_chat_can_be_created_without_a_body() {
@@ -78,46 +11,6 @@ async fn a_chat_can_be_created_without_a_body() {
     let created = system.call(Method::POST, &chats).send().await.expect(201);
     let shown = system.get(&created.location()).await.expect(200);
     assert!(shown.body["name"].is_null() && shown.body["metadata"].is_null());
-}
-
-#[tokio::test]
-async fn chats_are_listed_by_number_with_a_link_to_the_next_page() {
-    let system = start_system().await;
-    let chats = format!("{}/chats", system.create_application().await);
-    for _ in 0..5 {
-        system.post(&chats, json!({})).await.expect(201);
-    }
-    let mut numbers = Vec::new();
-    let mut next = Some(format!("{chats}?limit=2"));
-    while let Some(page) = next {
-        let page = system.get(&page).await.expect(200);
-        numbers.extend(
-            page.body["data"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .map(|chat| chat["number"].as_u64().unwrap()),
-        );
-        assert_eq!(page.body["next"].is_null(), page.next_link().is_none());
-        next = page.next_link();
-    }
-    assert_eq!(numbers, [1, 2, 3, 4, 5]);
-    assert_eq!(
-        system
-            .get(&format!("{chats}?after=9007199254740991"))
-            .await
-            .expect(200)
-            .body["data"],
-        json!([])
-    );
-    system
-        .get(&format!("{chats}?after=9007199254740992"))
-        .await
-        .expect_invalid(&["after"]);
-    system
-        .get(&format!("{chats}?after=-1&limit=201"))
-        .await
-        .expect_invalid(&["after", "limit"]);
 }
 
 #[tokio::test]
@@ -167,44 +60,4 @@ async fn an_edit_without_a_field_is_refused() {
         )
         .await
         .expect_problem(404, "not-found");
-}
-
-#[tokio::test]
-async fn a_chat_without_gaps_has_an_empty_list_of_gaps() {
-    let system = start_system().await;
-    let chat = system.create_chat().await;
-    let gaps = system
-        .get(&format!("{chat}/gaps?after=0&limit=1"))
-        .await
-        .expect(200);
-    assert_eq!(gaps.body, json!({ "data": [], "next": null }));
-    system
-        .get(&chat.replace("/chats/1", "/chats/2/gaps"))
-        .await
-        .expect_problem(404, "not-found");
-}
-
-#[tokio::test]
-async fn an_administrator_lists_chats_of_all_applications() {
-    let system = start_system().await;
-    let mut expected = Vec::new();
-    for _ in 0..3 {
-        let chat = system.create_chat().await;
-        expected.push(token_of(&chat).to_owned());
-    }
-    expected.sort();
-    let mut tokens = Vec::new();
-    let mut next = Some("/api/v1/chats?limit=1".to_owned());
-    while let Some(page) = next {
-        let page = system.get(&page).await.expect(200);
-        let data = page.body["data"].as_array().unwrap().iter();
-        tokens.extend(data.map(|chat| chat["application_token"].as_str().unwrap().to_owned()));
-        next = page.next_link();
-    }
-    tokens.sort();
-    assert_eq!(tokens, expected);
-    system
-        .get("/api/v1/chats?after=1")
-        .await
-        .expect_invalid(&["after"]);
 }

@@ -27,7 +27,6 @@ mod search;
 mod serving;
 mod stored;
 mod system;
-mod tenants;
 mod users;
 mod webhooks;
 mod worker;

@@ -3,56 +3,6 @@
 use crate::system::start_system;
 use http::Method;
 use serde_json::{Value, json};
-use testkit::client::application_of;
-
-#[tokio::test]
-async fn messages_are_found_in_a_chat_and_in_an_application() {
-    let system = start_system().await;
-    let chat = system.create_chat().await;
-    let other = chat.replace("/chats/1", "/chats");
-    let other = system.post(&other, json!({})).await.expect(201).location();
-    system
-        .post(
-            &format!("{chat}/messages"),
-            json!({ "content": "a <b>penguin</b>", "author": "Ada" }),
-        )
-        .await
-        .expect(201);
-    system.create_message(&other, "another penguin").await;
-    let application = application_of(&chat);
-
-    let everywhere = format!("{application}/messages/search?query=penguin");
-    let found = system
-        .get_until(&everywhere, |found| found.body["total"] == 2)
-        .await
-        .expect(200);
-    assert_eq!(found.body["total_pages"], 1);
-    for path in [
-        format!("{chat}/messages/search?query=penguin"),
-        format!("{chat}/messages/search?q=pengiun"),
-        format!("{chat}/messages?query=penguin&sort=number"),
-        format!("{everywhere}&author=Ada"),
-    ] {
-        let found = system.get(&path).await.expect(200);
-        assert_eq!(found.body["total"], 1, "{path}: {found:?}");
-        let message = &found.body["messages"][0];
-        assert_eq!(message["message_number"], message["number"]);
-        assert_eq!(
-            message["highlight"],
-            "a &lt;b&gt;<em>penguin</em>&lt;/b&gt;"
-        );
-    }
-    let until = system
-        .get(&format!("{everywhere}&until=2001-01-01T00:00:00Z"))
-        .await
-        .expect(200);
-    assert_eq!(until.body["total"], 0);
-    let since = system
-        .get(&format!("{everywhere}&since=2001-01-01T00:00:00%2B01:00"))
-        .await
-        .expect(200);
-    assert_eq!(since.body["total"], 2);
-}
 
 #[tokio::test]
 async fn users_get_no_scores_because_these_depend_on_chats_of_others() {
@@ -74,48 +24,6 @@ async fn users_get_no_scores_because_these_depend_on_chats_of_others() {
     let found = &found.expect(200).body["messages"][0];
     assert_eq!(found["content"], "penguin");
     assert_eq!(found["score"], Value::Null);
-}
-
-#[tokio::test]
-async fn a_search_is_paged_and_links_to_its_next_page() {
-    let system = start_system().await;
-    let chat = system.create_chat().await;
-    for number in 1..=5 {
-        system
-            .create_message(&chat, &format!("walrus & {number}"))
-            .await;
-    }
-    let all = format!("{chat}/messages/search?query=walrus");
-    system
-        .get_until(&all, |found| found.body["total"] == 5)
-        .await;
-    let mut numbers = Vec::new();
-    let mut next = Some(format!(
-        "{chat}/messages/search?query=%22walrus%22&sort=number&per_page=2"
-    ));
-    while let Some(page) = next {
-        let page = system.get(&page).await.expect(200);
-        assert_eq!(page.body["total_pages"], 3);
-        numbers.extend(
-            page.body["messages"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .map(|hit| hit["number"].as_u64().unwrap()),
-        );
-        next = page.next_link();
-    }
-    assert_eq!(numbers, [1, 2, 3, 4, 5]);
-
-    let mut numbers = Vec::new();
-    let mut next = Some(format!("{all}&sort=newest&per_page=2"));
-    while let Some(page) = next {
-        let page = system.get(&page).await.expect(200);
-        let messages = page.body["messages"].as_array().unwrap();
-        numbers.extend(messages.iter().map(|hit| hit["number"].as_u64().unwrap()));
-        next = page.next_link();
-    }
-    assert_eq!(numbers, [5, 4, 3, 2, 1]);
 }
 
 #[tokio::test]

@@ -30,6 +30,7 @@ pub(super) async fn lists_across_applications_contain_everything_once(client: &C
     for content in ["one", "two"] {
         let chat = create_chat(client).await;
         create_message(client, &chat, content).await;
+        create_message(client, &chat, "last").await;
         mine.push((token_of(&chat).to_owned(), content));
     }
     let applications = client.list("/api/v1/applications?per_page=3").await;
@@ -45,10 +46,10 @@ pub(super) async fn lists_across_applications_contain_everything_once(client: &C
         assert_eq!(application[0]["chats_count"], 1);
         let chats = of(&chats, "application_token");
         assert_eq!(chats.len(), 1);
-        assert_eq!(chats[0]["messages_count"], 1);
+        assert_eq!(chats[0]["messages_count"], 2);
         let messages = of(&messages, "application_token");
-        assert_eq!(messages.len(), 1);
-        assert_eq!(messages[0]["content"], *content);
+        let contents: Vec<_> = messages.iter().map(|one| one["content"].clone()).collect();
+        assert_eq!(contents, [*content, "last"]);
     }
     // The newest come last, and every object exactly once.
     let tokens: Vec<_> = applications
@@ -67,4 +68,8 @@ pub(super) async fn lists_across_applications_contain_everything_once(client: &C
         once.dedup();
         assert_eq!(once, ids(list));
     }
+    let refused = client.get("/api/v1/chats?after=1").await;
+    refused.expect_invalid(&["after"]);
+    let refused = client.get("/messages?after=nonsense&query=x").await;
+    refused.expect_invalid(&["after", "query"]);
 }

@@ -9,6 +9,7 @@ pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) 
     let created = created.await.expect(201);
     let token = created.string("token");
     assert_eq!(created.location(), format!("/api/v1/applications/{token}"));
+    assert_eq!(created.body["name"], "flat");
     let key = created.string("api_key");
     assert!(key.starts_with("cs_"), "{key}");
     for wrapper in ["application", "app"] {
@@ -46,4 +47,10 @@ pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) 
             .expect_invalid(&["name"]);
         client.patch(&path, wrong).await.expect_invalid(&["name"]);
     }
+
+    // A location starts with the base path of its request.
+    let chats = format!("/apps/{token}/chats");
+    let chat = client.create(&chats, json!({})).await;
+    assert_eq!(chat, format!("{chats}/1"));
+    client.read_when_stored(&chat).await;
 }

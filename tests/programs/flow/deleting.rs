@@ -49,7 +49,8 @@ pub(super) async fn deleting_an_application_deletes_its_chats_and_messages(clien
     let chat = create_chat(client).await;
     let application = application_of(&chat);
     let message = create_message(client, &chat, "doomed as well").await;
-    client.delete(application).await.expect(202);
+    let deleted = client.delete(application).await.expect(202);
+    assert_eq!(deleted.body["status"], "processing");
     let paths = [
         application.to_owned(),
         format!("{application}/chats"),

@@ -4,7 +4,7 @@ use super::{count, create_chat, create_message, send_with_key};
 use futures::future::join_all;
 use reqwest::Method;
 use serde_json::json;
-use testkit::client::{Client, token_of};
+use testkit::client::{Client, application_of, token_of};
 
 pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     let chat = create_chat(client).await;
@@ -24,7 +24,10 @@ pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     // A request with the same meaning but other JSON counts as the same request.
     let wrapped = json!({ "message": { "body": "same", "author": null } });
     let again = send_with_key(client, Method::POST, &messages, "key one", &wrapped).await;
-    assert_eq!(again.expect(201).number(), first.number());
+    assert_eq!(again.expect(201).text, first.text);
+    let more = json!({ "content": "same", "metadata": { "a": 1 } });
+    let refused = send_with_key(client, Method::POST, &messages, "key one", &more).await;
+    refused.expect_problem(422, "idempotency-mismatch");
     send("key one", "different")
         .await
         .expect_problem(422, "idempotency-mismatch");
@@ -38,7 +41,8 @@ pub(super) async fn a_repeated_message_is_created_once(client: &Client) {
     assert_eq!(count(client, &chat, "messages_count").await, 2);
 
     // In another chat, the same key is a different one.
-    let other = format!("{}/messages", create_chat(client).await);
+    let other = client.create_chat_in(application_of(&chat)).await;
+    let other = format!("{other}/messages");
     let body = json!({ "content": "different" });
     let other = send_with_key(client, Method::POST, &other, "key one", &body);
     assert!(!other.await.expect(201).replayed());
@@ -64,25 +68,38 @@ pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
         "{again:?}"
     );
     assert_eq!(again.body["token"], first.body["token"]);
+    assert!(first.body["api_key"].is_string());
     create(&json!({ "name": "other" }))
         .await
         .expect_problem(422, "idempotency-mismatch");
+    let mut created = client.list("/api/v1/applications?per_page=100").await;
+    created.retain(|one| one["name"] == "keyed" || one["name"] == "other");
+    assert_eq!(created.len(), 1);
 
     let chats = format!("{application}/chats");
     let create = async |body| send_with_key(client, Method::POST, &chats, "chat", body).await;
     let chat = create(&body).await.expect(201);
     let again = create(&body).await.expect(201);
-    assert_eq!(
-        (again.number(), again.id(), again.replayed()),
-        (1, chat.id(), true)
-    );
-    create(&json!({ "name": "other" }))
-        .await
-        .expect_problem(422, "idempotency-mismatch");
+    assert!(!chat.replayed() && again.replayed());
+    assert_eq!((again.number(), &again.text), (1, &chat.text));
+    assert_eq!(again.location(), chat.location());
+    for other in [
+        json!({ "name": "other" }),
+        json!({ "name": "keyed", "metadata": { "a": 1 } }),
+    ] {
+        let refused = send_with_key(client, Method::POST, &chats, "chat", &other).await;
+        refused.expect_problem(422, "idempotency-mismatch");
+    }
     client.read_when_stored(&chat.location()).await;
     assert_eq!(count(client, &application, "chats_count").await, 1);
 
-    let message = create_message(client, &chat.location(), "first").await;
+    // The key of a chat is a different one for a message.
+    let messages = format!("{}/messages", chat.location());
+    let content = json!({ "content": "first" });
+    let sent = send_with_key(client, Method::POST, &messages, "chat", &content).await;
+    assert!(!sent.replayed());
+    let message = sent.expect(201).location();
+    client.read_when_stored(&message).await;
     let edit = async |content: &str| {
         let body = json!({ "content": content });
         send_with_key(client, Method::PATCH, &message, "edit", &body).await
@@ -98,6 +115,9 @@ pub(super) async fn repeated_creates_and_edits_change_nothing(client: &Client) {
         .expect_problem(422, "idempotency-mismatch");
     let shown = client.read_revision(&message, &edited.body["rev"]).await;
     assert_eq!(shown["content"], "second");
+    edit("third")
+        .await
+        .expect_problem(422, "idempotency-mismatch");
 }
 
 /// A response with status 409 must say when to retry.

@@ -2,7 +2,7 @@
 
 use reqwest::Method;
 use serde_json::json;
-use testkit::client::Client;
+use testkit::client::{Client, token_of};
 
 pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
     let create = async |name: &str| {
@@ -44,8 +44,12 @@ pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
     }
 
     let keys = format!("{application}/keys");
+    let repeatable = own.call(Method::POST, &keys).idempotency_key("key");
+    repeatable.send().await.expect_invalid(&["Idempotency-Key"]);
     let rotated = own.call(Method::POST, &keys).send().await.expect(201);
     let second_key = rotated.string("api_key");
+    assert_ne!(second_key, first_key);
+    assert_eq!(rotated.string("token"), token_of(&application));
     own.call(Method::POST, &keys)
         .send()
         .await
@@ -65,5 +69,13 @@ pub(super) async fn keys_give_access_until_they_are_revoked(admin: &Client) {
         .await
         .expect_problem(401, "unauthenticated");
     new.get(&application).await.expect(200);
+    for id in [first_id, "nonsense"] {
+        let refused = new.delete(&format!("{keys}/{id}")).await;
+        refused.expect_problem(404, "not-found");
+    }
+    let mut revoked = admin.list(&keys).await;
+    revoked.retain(|key| !key["revoked_at"].is_null());
+    assert_eq!(revoked.len(), 1);
+    assert_eq!(revoked[0]["id"], first_id);
     new.call(Method::POST, &keys).send().await.expect(201);
 }

@@ -44,14 +44,14 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
         .numbers(&format!("{messages}?before=8&limit=3"))
         .await;
     assert_eq!(backwards, [vec![5, 6, 7], vec![2, 3, 4], vec![1]]);
-    client
-        .get(&format!("{messages}?after=1&before=3"))
-        .await
-        .expect_invalid(&["before"]);
-    client
-        .get(&format!("{messages}?limit=0"))
-        .await
-        .expect_invalid(&["limit"]);
+    for (query, fields) in [
+        ("after=1&before=3", &["before"][..]),
+        ("before=0", &["before"]),
+        ("limit=0&after=x&page=2", &["after", "limit", "page"]),
+    ] {
+        let refused = client.get(&format!("{messages}?{query}")).await;
+        refused.expect_invalid(fields);
+    }
 
     // Deleted messages are left out, and `complete_through` still goes beyond them.
     let fourth = format!("{messages}/4");
@@ -59,9 +59,15 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
     client.wait_until_deleted(&fourth).await;
     let pages = client.numbers(&format!("{messages}?limit=2")).await;
     assert_eq!(pages.concat(), [1, 2, 3, 5, 6, 7]);
+    for end in ["before=8", "order=newest"] {
+        let pages = client.numbers(&format!("{messages}?{end}&limit=3")).await;
+        assert_eq!(pages[0], [5, 6, 7], "{end}");
+        assert_eq!(pages[1..].concat(), [1, 2, 3], "{end}");
+    }
     let page = client.get(&messages).await.expect(200);
     assert_eq!(page.body["complete_through"], 7);
-    let gaps = client.get(&format!("{chat}/gaps")).await.expect(200);
+    let gaps = format!("{chat}/gaps?after=0&limit=1");
+    let gaps = client.get(&gaps).await.expect(200);
     assert_eq!(
         gaps.body,
         json!({ "data": [], "next": null }),
@@ -83,6 +89,18 @@ pub(super) async fn chats_are_listed_in_pages(client: &Client) {
     let page = client.get(&format!("{chats}?limit=2")).await.expect(200);
     assert_eq!(page.numbers(), [1, 2]);
     assert_eq!(page.next_link(), Some(format!("{chats}?after=2&limit=2")));
+    for page in client.pages(&format!("{chats}?limit=2")).await {
+        assert_eq!(page.body["next"].is_null(), page.next_link().is_none());
+    }
+    let beyond = client.get(&format!("{chats}?after=9007199254740991")).await;
+    assert_eq!(beyond.expect(200).body["data"], json!([]));
+    for (query, fields) in [
+        ("after=9007199254740992", &["after"][..]),
+        ("after=-1&limit=201", &["after", "limit"]),
+    ] {
+        let refused = client.get(&format!("{chats}?{query}")).await;
+        refused.expect_invalid(fields);
+    }
     client.delete(&format!("{chats}/3")).await.expect(202);
     client.wait_until_deleted(&format!("{chats}/3")).await;
     let pages = client.numbers(&format!("{chats}?limit=2")).await;

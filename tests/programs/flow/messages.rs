@@ -98,6 +98,7 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
     assert_eq!(count(client, &chat, "messages_count").await, 2);
     let deleted = client.delete(&path).await.expect(202);
     assert_eq!(deleted.body["id"], created["id"]);
+    assert_eq!(deleted.location(), path);
     client.wait_until_deleted(&path).await;
     assert_eq!(count(client, &chat, "messages_count").await, 1);
     client.delete(&path).await.expect_problem(410, "gone");
@@ -107,6 +108,7 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
         .expect_problem(410, "gone");
     let status = client.get(&format!("{path}/status")).await.expect(200);
     assert_eq!(status.body["status"], "deleted");
+    assert_eq!(status.body["searchable"], false);
     client.read_when_stored(&other).await;
     // The number of a deleted message is not reused.
     let next = create_message(client, &chat, "next").await;
@@ -116,8 +118,9 @@ pub(super) async fn messages_are_edited_and_deleted(client: &Client) {
 
 pub(super) async fn messages_keep_every_field(client: &Client) {
     let chat = create_chat(client).await;
+    let content = " képt as it is 😀\r\n";
     let body = json!({
-        "content": " kept as it is \n", "author": "ada", "metadata": { "a": [1, 2.5, null, { "b": "c" }] },
+        "content": content, "author": "ada", "metadata": { "a": [1, 2.5, null, { "b": "c" }] },
         "reply_to": 77, "created_at": "2020-02-29T12:00:00.5+01:00",
     });
     let created = client
@@ -126,11 +129,18 @@ pub(super) async fn messages_keep_every_field(client: &Client) {
         .expect(201);
     let shown = client.read_when_stored(&created.location()).await;
     let expected = json!({
-        "number": 1, "id": created.id(), "chat_number": 1, "content": " kept as it is \n", "author": "ada",
+        "number": 1, "id": created.id(), "chat_number": 1, "content": content, "author": "ada",
         "metadata": { "a": [1, 2.5, null, { "b": "c" }] }, "reply_to": 77, "rev": 0,
         "created_at": "2020-02-29T11:00:00.500Z", "updated_at": shown["updated_at"],
     });
     assert_eq!(shown, expected);
+    let edit = json!({ "message": { "body": "changed" } });
+    let edited = client.patch(&created.location(), edit).await.expect(202);
+    let shown = client
+        .read_revision(&created.location(), &edited.body["rev"])
+        .await;
+    assert_eq!(shown["content"], "changed");
+    assert_eq!(shown["metadata"], expected["metadata"]);
     let emptied = client
         .patch(&created.location(), json!({ "metadata": null }))
         .await;

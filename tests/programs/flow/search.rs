@@ -21,6 +21,7 @@ pub(super) async fn search_finds_words(client: &Client) {
             (&status["status"], &status["rev"]),
             (&json!("stored"), &json!(0))
         );
+        assert!(status["accepted_at"].is_string() && status["stored_at"].is_string());
     }
     for (query, expected) in [
         ("kernel", &[1, 2][..]),
@@ -55,7 +56,7 @@ pub(super) async fn search_finds_words(client: &Client) {
         );
     }
     for alias in [
-        "messages?query=kernel",
+        "messages?query=kernel&sort=number",
         "messages?q=kernel",
         "messages/search?q=kernel",
     ] {
@@ -73,6 +74,19 @@ pub(super) async fn search_finds_words(client: &Client) {
     let stored = client.get(&format!("{chat}/messages/2")).await.expect(200);
     for (field, value) in stored.body.as_object().expect("a message is an object") {
         assert_eq!(hit[field], *value, "{field}");
+    }
+    let with_typo = search_messages(client, &chat, &[("q", "poeple")]).await;
+    assert_eq!(with_typo.body["messages"][0]["highlight"], highlight);
+
+    // A message in another chat is found only in the application.
+    let other = client.create_chat_in(application).await;
+    client.read_when_stored(&other).await;
+    let message = create_message(client, &other, "other people").await;
+    client.wait_until_searchable(&message).await;
+    for (place, total) in [(chat.as_str(), 1), (application, 2)] {
+        let found = search_messages(client, place, &[("query", "people")]).await;
+        assert_eq!(found.body["total"], total, "{place}");
+        assert_eq!(found.body["total_pages"], 1, "{place}");
     }
 }
 
@@ -127,6 +141,7 @@ pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {
         (vec![("author", "Ada")], &[1, 3, 5][..]),
         (vec![("author", "ad")], &[]),
         (vec![("since", "2020-01-03T00:00:00Z")], &[3, 4, 5]),
+        (vec![("since", "2020-01-03T01:00:00+01:00")], &[3, 4, 5]),
         (vec![("until", "2020-01-03T00:00:00Z")], &[1, 2]),
         (
             vec![
@@ -138,11 +153,10 @@ pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {
         ),
     ] {
         let query = [vec![report, by_number], more].concat();
-        assert_eq!(
-            found_numbers(client, &chat, &query).await,
-            expected,
-            "{query:?}"
-        );
+        for place in [chat.as_str(), application_of(&chat)] {
+            let found = found_numbers(client, place, &query).await;
+            assert_eq!(found, expected, "{query:?} in {place}");
+        }
     }
     let page = search_messages(
         client,
@@ -158,6 +172,10 @@ pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {
     let third = client.read(&next).await.expect(200);
     assert_eq!(third.numbers(), [5]);
     assert_eq!(third.next_link(), None);
+    for (sort, expected) in [("number", [1, 2, 3, 4, 5]), ("newest", [5, 4, 3, 2, 1])] {
+        let path = format!("{chat}/messages/search?query=%22report%22&sort={sort}&per_page=2");
+        assert_eq!(client.numbers(&path).await.concat(), expected, "{sort}");
+    }
     let too_deep = format!("{chat}/messages/search?query=report&page=11&per_page=100");
     client.get(&too_deep).await.expect_invalid(&["page"]);
 
