@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::time::{Duration, Instant};
 use testkit::checker::{FinalState, Invocation, Operation, Scope};
 use testkit::client::Client;
-use testkit::load::parent_of;
+use testkit::load::{parent_of, path_of};
 use testkit::metrics::wait_until_idle;
 use testkit::seed::Seed;
 
@@ -71,11 +71,27 @@ pub(crate) async fn kill_under_load(creates: u64, min_kills: u64) -> usize {
     let client = client.at(&program.addresses);
     wait_until_idle(&client, TIMEOUT).await;
     let final_state = judge(&client, &history, seed).await;
+    check_that_lists_are_complete(&client, &final_state).await;
     check_that_stored_messages_are_found(&client, &final_state, &mut rng).await;
     let searched = check_that_deleted_chats_are_not_found(&client, &history, &final_state).await;
     println!("checked after {:?}", started.elapsed());
     program.stop().await;
     searched
+}
+
+/// A reader that follows `complete_through` must get past every gap, up to the last message.
+async fn check_that_lists_are_complete(client: &Client, final_state: &FinalState) {
+    let scopes = final_state.scopes.iter();
+    for (scope, chat) in scopes.filter(|(scope, _)| scope.chat.is_some()) {
+        let mut after = 0;
+        while chat.rows.keys().any(|number| *number > after) {
+            let path = format!("{}?after={after}&limit=200", path_of(scope, None));
+            let page = client.get(&path).await.expect(200);
+            let complete = page.body["complete_through"].as_u64().unwrap_or(0);
+            assert!(complete > after, "{scope} is complete only up to {after}");
+            after = complete;
+        }
+    }
 }
 
 /// The first word of a message is in no other message, so a search for it must find exactly one.

@@ -364,13 +364,24 @@ async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
     send(&mut slow_body, "{").await;
     let mut slow_head = server.connect().await;
     send(&mut slow_head, "GET /applications HTTP/1.1\r\nhost: local").await;
+    let mut one_letter = server.connect().await;
+    send(&mut one_letter, "P").await;
+    let mut slow_second_head = server.connect().await;
+    send(&mut slow_second_head, GET).await;
+    read_response(&mut slow_second_head).await;
+    send(&mut slow_second_head, &GET[..10]).await;
     let mut silent = server.connect().await;
     let mut idle = server.connect().await;
     send(&mut idle, GET).await;
     read_response(&mut idle).await;
 
-    // The timeout for a body and for a head.
-    advance_clock(Duration::from_secs(10)).await;
+    // The timeout for a body and for a head is ten seconds. A further byte does not extend it.
+    advance_clock(Duration::from_secs(5)).await;
+    send(&mut slow_body, " ").await;
+    let mut probe = server.connect().await;
+    send(&mut probe, GET).await;
+    read_response(&mut probe).await;
+    advance_clock(Duration::from_secs(5)).await;
     let timed_out = read_response(&mut slow_body).await;
     assert!(
         timed_out.starts_with("HTTP/1.1 408")
@@ -378,7 +389,10 @@ async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
             && timed_out.contains("urn:chatsystem:problem:body-timeout"),
         "{timed_out}"
     );
-    expect_closed(&mut slow_head).await;
+    for stream in &mut [slow_body, slow_head, one_letter, slow_second_head] {
+        let read = timeout(Duration::from_secs(10), stream.read_u8()).await;
+        assert!(matches!(read, Ok(Err(_))), "it is not closed: {read:?}");
+    }
     assert!(started.elapsed() < Duration::from_secs(15));
     // Proxies keep idle connections for minutes, and HTTP clients open some in advance. Both may send a request at any time.
     for stream in [&mut idle, &mut silent] {

@@ -43,6 +43,8 @@ pub(super) async fn deleting_a_chat_deletes_its_messages(client: &Client) {
         .await
         .expect_problem(410, "gone");
     assert_eq!(client.list(&format!("{application}/chats")).await.len(), 1);
+    let all = client.list("/api/v1/messages?limit=200").await;
+    assert!(all.iter().all(|message| message["content"] != "doomed"));
 }
 
 pub(super) async fn deleting_an_application_deletes_its_chats_and_messages(client: &Client) {

@@ -39,6 +39,10 @@ pub(super) async fn accepted_messages_are_never_missing(client: &Client) {
     for (before, body) in (1..).zip(bodies) {
         let created = client.post(&messages, body).await.expect(201);
         assert_eq!(created.number(), before + 1);
+        if client.stores_on_accept() {
+            let read = client.get(&created.location()).await.expect(200);
+            assert_eq!(read.id(), created.id());
+        }
         client.read_when_stored(&created.location()).await;
         assert_eq!(
             count(client, &chat.location(), "messages_count").await,

@@ -93,6 +93,8 @@ pub(super) async fn search_finds_words(client: &Client) {
 pub(super) async fn search_follows_edits_and_deletes(client: &Client) {
     let chat = create_chat(client).await;
     let message = create_message(client, &chat, "caterpillar").await;
+    let other = create_message(client, &chat, "untouched").await;
+    client.wait_until_searchable(&other).await;
     client.wait_until_searchable(&message).await;
     let edited = client
         .patch(&message, json!({ "content": "butterfly" }))
@@ -116,6 +118,8 @@ pub(super) async fn search_follows_edits_and_deletes(client: &Client) {
         found_numbers(client, &chat, &[("query", "butterfly")]).await,
         [0; 0]
     );
+    let untouched = found_numbers(client, &chat, &[("query", "untouched")]).await;
+    assert_eq!(untouched, [2]);
 }
 
 pub(super) async fn search_results_are_filtered_and_paged(client: &Client) {

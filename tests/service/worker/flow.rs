@@ -5,33 +5,10 @@ use crate::worker::system::{Chat, System, is_outcome_unknown};
 use futures::future::join_all;
 use model::command::Queue;
 use model::error::Error;
-use model::{Content, Number};
-use ops::{ChangeOptions, MessageEdit};
 use ports::Window;
 use std::collections::BTreeSet;
 use telemetry::metrics;
 use testkit::eventually::eventually;
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_accepted_message_can_be_read_immediately() {
-    let dir = tempfile::tempdir().unwrap();
-    let system = System::start(dir.path()).await;
-    let chat = system.create_chat().await;
-    for n in 1..=20 {
-        let accepted = chat.send(&format!("message {n}")).await.unwrap();
-        assert_eq!(accepted.number.get(), n);
-        let message = chat.read(n).await.unwrap();
-        assert_eq!(message.content.as_str(), format!("message {n}"));
-        assert_eq!(message.uid, accepted.uid);
-        assert_eq!(chat.count().await, n);
-    }
-    let page = chat.page(0).await;
-    assert_eq!(
-        (page.data.len(), page.next, page.complete_through),
-        (20, None, 20)
-    );
-    system.stop().await;
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_time_until_a_command_is_stored_or_indexed_is_measured() {
@@ -109,157 +86,30 @@ async fn messages_beyond_the_limit_of_the_queue_are_refused_as_busy() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn concurrent_requests_with_one_idempotency_key_create_one_message() {
+async fn messages_of_deleted_chats_and_applications_are_removed_from_the_index() {
     let dir = tempfile::tempdir().unwrap();
     let system = System::start(dir.path()).await;
-    let chat = system.create_chat().await;
-    let requests = (0..30).map(|_| {
-        let chat = chat.clone();
-        tokio::spawn(async move { chat.send_with_key("once", Some("key")).await })
-    });
-    let mut fresh = 0;
-    for result in join_all(requests).await {
-        match result.unwrap() {
-            Ok(accepted) => {
-                assert_eq!(accepted.number.get(), 1);
-                fresh += u32::from(!accepted.replayed);
-            }
-            Err(Error::InFlight { retry_after_ms }) => assert!(retry_after_ms > 0),
-            Err(other) => panic!("unexpected error: {other}"),
-        }
+    let (kept, first) = (system.create_chat().await, system.create_chat().await);
+    let deleted = Chat::create(system.ops(), kept.tenant).await.unwrap();
+    let second = Chat::create(system.ops(), first.tenant).await.unwrap();
+    for chat in [&kept, &deleted, &first, &second] {
+        chat.send_many("some words", 3).await;
+        chat.expect_to_find("words", &[1, 2, 3]).await;
     }
-    assert_eq!(fresh, 1);
-    let again = chat.send_with_key("once", Some("key")).await.unwrap();
-    assert_eq!((again.number.get(), again.replayed), (1, true));
-    let other = chat.send_with_key("another", Some("key")).await;
-    assert!(
-        matches!(other, Err(Error::IdempotencyMismatch)),
-        "{other:?}"
-    );
-    assert_eq!(chat.count().await, 1);
-    system.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_index_catches_up_with_creates_edits_and_deletes() {
-    let dir = tempfile::tempdir().unwrap();
-    let system = System::start(dir.path()).await;
-    let chat = system.create_chat().await;
-    for text in ["apple pie", "apple cake", "plum cake"] {
-        chat.send(text).await.unwrap();
-    }
-    chat.expect_to_find("apple", &[1, 2]).await;
-    let edit = MessageEdit {
-        content: Some(Content::parse("cherry pie").unwrap()),
-        metadata: None,
+    deleted.delete().await;
+    system.ops().delete_application(first.tenant).await.unwrap();
+    // A caller who was authenticated before may still get an answer, but the message is not kept.
+    let _ = first.send("too late").await;
+    assert!(first.read(3).await.is_err());
+    let index = &system.embedded.worker_ports.search;
+    let indexed_chats = async || {
+        let digests = index.digests(None, 10).await.unwrap();
+        Vec::from_iter(digests.iter().map(|(key, _)| (key.app, key.number)))
     };
-    let first = Number::new(1).unwrap();
-    let edited = chat
-        .ops
-        .edit_message(
-            chat.tenant,
-            chat.number,
-            first,
-            edit,
-            None,
-            ChangeOptions::default(),
-        )
-        .await;
-    edited.unwrap();
-    let second = Number::new(2).unwrap();
-    let deleted = chat
-        .ops
-        .delete_message(chat.tenant, chat.number, second, ChangeOptions::default())
-        .await;
-    deleted.unwrap();
-    chat.expect_to_find("cherry", &[1]).await;
-    assert_eq!(chat.search("apple").await.unwrap(), [0_u64; 0]);
-    chat.expect_to_find("cake", &[3]).await;
-    assert_eq!(chat.count().await, 2);
-    system.stop().await;
-}
-
-/// Waits until the index contains no message of the chat, and checks that the store lists none of its messages.
-async fn expect_gone(system: &System, chat: &Chat) {
-    let ports = &system.embedded.worker_ports;
-    let app = chat.tenant.app();
-    eventually(
-        TIMEOUT,
-        || async {
-            let digests = ports.search.digests(None, 1_000).await.unwrap();
-            digests
-                .iter()
-                .all(|(key, _)| key.app != app || key.number != chat.number)
-        },
-        |is_gone| *is_gone,
-    )
-    .await;
-    let messages = ports.store.all_messages(None, 1_000).await.unwrap();
-    assert!(
-        messages
-            .data
-            .iter()
-            .all(|(_, message)| message.chat != chat.number)
-    );
-    system.expect_exact_counts().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleting_a_chat_deletes_its_messages() {
-    let dir = tempfile::tempdir().unwrap();
-    let system = System::start(dir.path()).await;
-    let kept = system.create_chat().await;
-    let chat = Chat::create(system.ops(), kept.tenant).await.unwrap();
-    for chat in [&kept, &chat] {
-        chat.send_many("some words", 30).await;
-    }
-    chat.expect_to_find("words", &(1..=30).collect::<Vec<_>>())
-        .await;
-    chat.delete().await;
-    assert!(matches!(chat.read(3).await, Err(Error::Gone)));
-    assert!(matches!(chat.send("too late").await, Err(Error::Gone)));
-    assert!(matches!(chat.rename("too late").await, Err(Error::Gone)));
-    assert!(matches!(chat.search("words").await, Err(Error::Gone)));
-    expect_gone(&system, &chat).await;
-    assert_eq!(kept.count().await, 30);
-    kept.expect_to_find("words", &(1..=30).collect::<Vec<_>>())
-        .await;
-    system.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleting_an_application_deletes_its_chats_and_messages() {
-    let dir = tempfile::tempdir().unwrap();
-    let system = System::start(dir.path()).await;
-    let (chat, neighbour) = (system.create_chat().await, system.create_chat().await);
-    let second = Chat::create(system.ops(), chat.tenant).await.unwrap();
-    for chat in [&chat, &second, &neighbour] {
-        chat.send_many("some words", 10).await;
-    }
-    neighbour
-        .expect_to_find("words", &(1..=10).collect::<Vec<_>>())
-        .await;
-    system.ops().delete_application(chat.tenant).await.unwrap();
-    for chat in [&chat, &second] {
-        assert!(chat.read(3).await.is_err());
-        // A caller who was authenticated before may still get an answer, but the message is not kept.
-        let _ = chat.send("too late").await;
-    }
-    let app = chat.tenant.app();
-    let ports = &system.embedded.worker_ports;
-    eventually(
-        TIMEOUT,
-        || async {
-            let digests = ports.search.digests(None, 1_000).await.unwrap();
-            digests.iter().all(|(key, _)| key.app != app)
-        },
-        |is_gone| *is_gone,
-    )
-    .await;
-    assert_eq!(neighbour.count().await, 10);
-    neighbour
-        .expect_to_find("words", &(1..=10).collect::<Vec<_>>())
-        .await;
+    let expected = [(kept.tenant.app(), kept.number)];
+    eventually(TIMEOUT, indexed_chats, |chats| *chats == expected).await;
+    assert_eq!(kept.count().await, 3);
+    kept.expect_to_find("words", &[1, 2, 3]).await;
     system.expect_exact_counts().await;
     system.stop().await;
 }

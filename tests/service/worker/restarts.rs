@@ -109,85 +109,6 @@ fn a_kill_leaves_explained_gaps_and_loses_no_accepted_message() {
 }
 
 #[test]
-fn a_kill_under_load_loses_no_accepted_message() {
-    let dir = tempfile::tempdir().unwrap();
-    let chat = with_chat(dir.path());
-    let (sender, receiver) = std::sync::mpsc::channel();
-    run(async || {
-        let system = System::start(dir.path()).await;
-        let chat = chat.after_restart(&system);
-        for client in 0..20 {
-            let (chat, sender) = (chat.clone(), sender.clone());
-            tokio::spawn(async move {
-                loop {
-                    let accepted = chat.send(&format!("client {client}")).await.unwrap();
-                    sender.send((accepted.number.get(), accepted.uid)).unwrap();
-                }
-            });
-        }
-        eventually(TIMEOUT, || chat.count(), |count| *count > 200).await;
-    });
-    drop(sender);
-    let accepted: Vec<_> = receiver.iter().collect();
-    assert!(accepted.len() >= 200 - 20);
-    run(async || {
-        let system = System::start(dir.path()).await;
-        let chat = chat.after_restart(&system);
-        for (number, uid) in &accepted {
-            assert_eq!(chat.read(*number).await.unwrap().uid, *uid);
-        }
-        // A kill between a commit and its answer leaves messages that are stored but were not answered.
-        let count = chat.count().await;
-        assert!(
-            (accepted.len() as u64..=accepted.len() as u64 + 20).contains(&count),
-            "{count}"
-        );
-        system.expect_exact_counts().await;
-        let last = chat.send("after").await.unwrap().number.get();
-        let page = chat.page(last - 1).await;
-        assert_eq!(page.complete_through, last);
-        let mut after = 0;
-        while after < last {
-            let complete = chat.page(after).await.complete_through;
-            assert!(
-                complete > after,
-                "every number up to {last} is explained, {after} is not"
-            );
-            after = complete;
-        }
-        system.stop().await;
-    });
-}
-
-#[test]
-fn a_deleted_index_is_rebuilt_at_start() {
-    let dir = tempfile::tempdir().unwrap();
-    let chat = with_chat(dir.path());
-    run(async || {
-        let system = System::start(dir.path()).await;
-        let chat = chat.after_restart(&system);
-        chat.send_many("words to find", 40).await;
-        chat.expect_to_find("find", &(1..=40).collect::<Vec<_>>())
-            .await;
-        system.stop().await;
-    });
-    std::fs::remove_dir_all(dir.path().join("index")).unwrap();
-    run(async || {
-        let system = System::start(dir.path()).await;
-        let chat = chat.after_restart(&system);
-        chat.expect_to_find("find", &(1..=40).collect::<Vec<_>>())
-            .await;
-        let ports = &system.embedded.worker_ports;
-        let (store, index) = (
-            ports.store.digests(None, 10),
-            ports.search.digests(None, 10),
-        );
-        assert_eq!(store.await.unwrap(), index.await.unwrap());
-        system.stop().await;
-    });
-}
-
-#[test]
 fn rows_not_indexed_before_a_kill_are_indexed_after_it() {
     let dir = tempfile::tempdir().unwrap();
     let chat = with_chat(dir.path());
@@ -203,6 +124,9 @@ fn rows_not_indexed_before_a_kill_are_indexed_after_it() {
         let chat = chat.after_restart(&system);
         chat.expect_to_find("hardly", &(1..=30).collect::<Vec<_>>())
             .await;
+        let ports = &system.embedded.worker_ports;
+        let stored = ports.store.digests(None, 10).await.unwrap();
+        assert_eq!(stored, ports.search.digests(None, 10).await.unwrap());
         system.stop().await;
     });
 }
