@@ -1,7 +1,6 @@
-//! Checks that the files named in ARCHITECTURE.md and docs/guarantees.md exist, and that each function of the guarantees
-//! exists in the file named before it.
+//! Checks that the files named in ARCHITECTURE.md and docs/guarantee-tests.md exist, that each
+//! function on that page exists in the file named before it, and that each guarantee has a test.
 
-use std::collections::BTreeMap;
 use std::fs::{read_dir, read_to_string};
 use std::path::{Path, PathBuf};
 use testkit::repository::repository;
@@ -23,19 +22,20 @@ fn the_architecture_names_only_existing_files() {
 fn the_guarantees_name_only_existing_files_and_functions() {
     let mut wrong = Vec::new();
     let mut functions = 0;
-    for (line, text) in (1..).zip(guarantees().lines()) {
+    let page = read("docs/guarantee-tests.md");
+    for text in page.split("\n\n").flat_map(|block| block.split("\n- ")) {
         let mut file = None;
         for word in code_in(text) {
             if is_path(word) {
                 let path = PathBuf::from(repository(word));
                 if !path.exists() {
-                    wrong.push(format!("line {line}: {word} does not exist"));
+                    wrong.push(format!("{word} does not exist"));
                 }
                 file = Some((word, path));
             } else if let Some((name, path)) = file.as_ref().filter(|_| is_function(word)) {
                 functions += 1;
                 if !defines(path, word) {
-                    wrong.push(format!("line {line}: {name} has no function {word}"));
+                    wrong.push(format!("{name} has no function {word}"));
                 }
             }
         }
@@ -46,40 +46,35 @@ fn the_guarantees_name_only_existing_files_and_functions() {
 
 #[test]
 fn every_guarantee_and_failure_window_names_its_test() {
-    let guarantees = guarantees();
-    let mut rows: BTreeMap<&str, usize> = BTreeMap::new();
-    for line in guarantees.lines() {
-        let Some(name) = line
-            .strip_prefix("| ")
-            .and_then(|row| row.split(' ').next())
-        else {
-            continue;
-        };
-        let count = rows.entry(name).or_default();
-        *count += 1;
-        // The first row of a guarantee is for a single process. It may name the checker or a whole file as its test.
-        let needs_test = is_numbered(name, 'W') || is_numbered(name, 'L');
-        if needs_test || is_numbered(name, 'I') && *count == 2 {
-            let words = code_in(line);
-            let names_a_test = words.iter().any(|word| is_path(word))
-                && words.iter().any(|word| is_function(word));
-            assert!(names_a_test, "{name} names no test: {line}");
-        }
+    let page = read("docs/guarantee-tests.md");
+    let entries: Vec<&str> = page
+        .split("\n\n")
+        .filter_map(|block| block.strip_prefix("- **"))
+        .collect();
+    for entry in &entries {
+        let (_, tests) = entry.split_once("- Test").unwrap_or_default();
+        let words = code_in(tests);
+        let names_a_test =
+            words.iter().any(|word| is_path(word)) && words.iter().any(|word| is_function(word));
+        assert!(names_a_test, "this names no test: {entry}");
     }
-    for number in 1..=65 {
-        let name = format!("W{number}");
-        assert_eq!(rows.get(name.as_str()), Some(&1), "rows of {name}");
-    }
-    for number in 1..=12 {
-        let name = format!("I{number}");
-        // One row for a single process, and one for the cluster.
-        assert_eq!(rows.get(name.as_str()), Some(&2), "rows of {name}");
-    }
+    let promises = read("docs/guarantees.md");
+    let promised = promises
+        .lines()
+        .filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
+    let promised = promised.map(|(name, _)| name.to_owned());
+    let expected: Vec<String> = promised
+        .chain((1..=65).map(|number| format!("W{number}")))
+        .collect();
+    let names: Vec<&str> = entries
+        .iter()
+        .filter_map(|entry| entry.split("**").next())
+        .collect();
+    assert_eq!(names, expected);
 }
 
-fn guarantees() -> String {
-    let path = repository("docs/guarantees.md");
-    read_to_string(path).expect("docs/guarantees.md can be read")
+fn read(page: &str) -> String {
+    read_to_string(repository().join(page)).expect("the page can be read")
 }
 
 /// The words between backticks.
@@ -97,11 +92,6 @@ fn is_function(word: &str) -> bool {
         && word
             .bytes()
             .all(|byte| byte == b'_' || byte.is_ascii_lowercase() || byte.is_ascii_digit())
-}
-
-fn is_numbered(name: &str, letter: char) -> bool {
-    name.strip_prefix(letter)
-        .is_some_and(|number| number.parse::<u8>().is_ok())
 }
 
 /// Whether this file, or a file in this directory, defines the function.
