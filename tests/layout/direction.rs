@@ -5,9 +5,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
+use crate::repository::{absolute, entries, read, sources};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{read_dir, read_to_string};
-use std::path::{Path, PathBuf};
+use std::iter::once;
 
 /// A package may depend only on packages of earlier layers, in its tests too.
 const LAYERS: [&[&str]; 7] = [
@@ -20,7 +20,7 @@ const LAYERS: [&[&str]; 7] = [
     &["tests/bench"],
 ];
 
-/// The path of a module or an item, beginning with the directory of its package.
+/// The path of a module or an item, beginning with the directory of its crate.
 type ItemPath = Vec<String>;
 /// For each module, the siblings that it or one of its children names.
 type Imports = BTreeMap<String, BTreeSet<String>>;
@@ -41,21 +41,17 @@ fn packages_depend_only_on_earlier_layers() {
 
 #[test]
 fn every_package_is_in_a_layer() {
-    let parents = [repository(), repository().join("crates")];
-    let directories = parents.iter().flat_map(|parent| entries(parent));
-    for package in directories.filter(|path| path.join("Cargo.toml").exists()) {
-        let is_listed = LAYERS.concat().iter().any(|name| package.ends_with(name));
-        assert!(is_listed, "add {} to LAYERS", package.display());
+    for package in [entries(""), entries("crates")].concat() {
+        if absolute(&package).join("Cargo.toml").exists() {
+            let is_listed = LAYERS.concat().contains(&package.as_str());
+            assert!(is_listed, "add {package} to LAYERS");
+        }
     }
 }
 
 #[test]
 fn modules_import_each_other_in_one_direction() {
-    let mut modules = BTreeMap::new();
-    for package in LAYERS.concat() {
-        let sources = repository().join(package).join("src");
-        read_modules(&sources, &[package.to_owned()], &mut modules);
-    }
+    let modules = modules();
     assert!(modules.len() > 300, "the sources were not found");
     let circles = imports_in_circles(&modules);
     assert!(
@@ -94,45 +90,42 @@ fn a_circle_is_found_however_its_imports_are_written() {
     }
 }
 
-fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let entries = read_dir(directory).into_iter().flatten();
-    entries.map(|entry| entry.unwrap().path()).collect()
-}
-
 /// The directories of the packages in this repository that `package` depends on, as cargo sees it.
 fn dependencies(package: &str) -> Vec<String> {
     let name_of = |directory: &str| {
-        let manifest = read_to_string(repository().join(directory).join("Cargo.toml")).unwrap();
+        let manifest = read(&format!("{directory}/Cargo.toml"));
         let line = manifest.lines().find(|line| line.starts_with("name = "));
         line.unwrap().trim_start_matches("name = ").to_owned()
     };
-    let lock = read_to_string(repository().join("Cargo.lock")).unwrap();
+    let lock = read("Cargo.lock");
     let heading = format!("\nname = {}\n", name_of(package));
-    let mut entries = lock.split("[[package]]");
-    let entry = entries.find(|entry| entry.starts_with(&heading)).unwrap();
+    let mut locked = lock.split("[[package]]");
+    let entry = locked.find(|entry| entry.starts_with(&heading)).unwrap();
     let is_named = |other: &&str| entry.contains(&format!("\n {},", name_of(other)));
     let others = LAYERS.concat().into_iter().filter(is_named);
     others.map(str::to_owned).collect()
 }
 
-/// Adds the source of each module below `directory`.
-fn read_modules(directory: &Path, parent: &[String], modules: &mut BTreeMap<ItemPath, String>) {
-    for path in entries(directory) {
-        let module = match path.file_stem().unwrap().to_str().unwrap() {
-            "tests" => continue,
-            "lib" | "main" => parent.to_vec(),
-            name => [parent, &[name.to_owned()]].concat(),
-        };
-        read_modules(&path, &module, modules);
-        if path.extension().is_some_and(|extension| extension == "rs") {
-            let source = read_to_string(&path).unwrap();
-            modules.entry(module).or_default().push_str(&source);
+/// The source of each module of each package, without modules of tests.
+fn modules() -> BTreeMap<ItemPath, String> {
+    let mut modules = BTreeMap::<_, String>::new();
+    for package in LAYERS.concat() {
+        for file in sources(&format!("{package}/src")) {
+            // A package can have a program in a directory of its own, which is another crate.
+            let mut directories = file.rmatch_indices('/').map(|(end, _)| &file[..end]);
+            let root = directories.find(|directory| {
+                directory.ends_with("/src") || absolute(directory).join("main.rs").exists()
+            });
+            let root = root.unwrap();
+            let names = file[root.len() + 1..].trim_end_matches(".rs").split('/');
+            let names = names.filter(|name| !matches!(*name, "lib" | "main"));
+            let module: ItemPath = once(root).chain(names).map(str::to_owned).collect();
+            if !module[1..].contains(&"tests".to_owned()) {
+                modules.entry(module).or_default().push_str(&read(&file));
+            }
         }
     }
+    modules
 }
 
 /// Each import among siblings that is part of a circle, as "importer -> imported".
@@ -188,12 +181,12 @@ fn named_paths(source: &str, module: &[String]) -> Vec<(ItemPath, String)> {
         }
         let name = path.rsplit([':', '>']).next().unwrap().to_owned();
         let parts = split(path.split(['=', '>']).next().unwrap());
-        let absolute = match parts.iter().take_while(|part| *part == "super").count() {
+        let full_path = match parts.iter().take_while(|part| *part == "super").count() {
             _ if parts.len() < 2 || parts[1].is_empty() => continue,
             0 if parts[0] == "crate" => [&module[..1], &parts[1..]].concat(),
             up => [&module[..module.len() - up], &parts[up..]].concat(),
         };
-        paths.push((absolute, name));
+        paths.push((full_path, name));
     }
     paths
 }

@@ -1,3 +1,5 @@
 //! Tests that only read the repository.
 
 mod direction;
+mod docs;
+mod repository;

@@ -12,7 +12,6 @@ mod containers;
 mod contract;
 mod crash_points;
 mod deliveries;
-mod docs;
 mod events;
 mod faults;
 mod flow;

@@ -1,19 +1,14 @@
 //! Checks that the files named in ARCHITECTURE.md and docs/guarantee-tests.md exist, that each
 //! function on that page exists in the file named before it, and that each guarantee has a test.
 
-use std::fs::{read_dir, read_to_string};
-use std::path::{Path, PathBuf};
-use testkit::repository::repository;
+use crate::repository::{absolute, read, sources};
 
 #[test]
 fn the_architecture_names_only_existing_files() {
-    let path = repository("ARCHITECTURE.md");
-    let text = read_to_string(path).expect("ARCHITECTURE.md can be read");
+    let text = read("ARCHITECTURE.md");
     let names = text.lines().flat_map(code_in);
     let missing: Vec<&str> = names
-        .filter(|name| {
-            is_path(name.trim_end_matches('/')) && !PathBuf::from(repository(name)).exists()
-        })
+        .filter(|name| is_path(name.trim_end_matches('/')) && !absolute(name).exists())
         .collect();
     assert!(missing.is_empty(), "these do not exist: {missing:?}");
 }
@@ -27,14 +22,13 @@ fn the_guarantees_name_only_existing_files_and_functions() {
         let mut file = None;
         for word in code_in(text) {
             if is_path(word) {
-                let path = PathBuf::from(repository(word));
-                if !path.exists() {
+                if !absolute(word).exists() {
                     wrong.push(format!("{word} does not exist"));
                 }
-                file = Some((word, path));
-            } else if let Some((name, path)) = file.as_ref().filter(|_| is_function(word)) {
+                file = Some(word);
+            } else if let Some(name) = file.filter(|_| is_function(word)) {
                 functions += 1;
-                if !defines(path, word) {
+                if !defines(name, word) {
                     wrong.push(format!("{name} has no function {word}"));
                 }
             }
@@ -73,10 +67,6 @@ fn every_guarantee_and_failure_window_names_its_test() {
     assert_eq!(names, expected);
 }
 
-fn read(page: &str) -> String {
-    read_to_string(repository().join(page)).expect("the page can be read")
-}
-
 /// The words between backticks.
 fn code_in(line: &str) -> Vec<&str> {
     line.split('`').skip(1).step_by(2).collect()
@@ -95,15 +85,7 @@ fn is_function(word: &str) -> bool {
 }
 
 /// Whether this file, or a file in this directory, defines the function.
-fn defines(path: &Path, function: &str) -> bool {
-    if path.is_dir() {
-        let Ok(entries) = read_dir(path) else {
-            return false;
-        };
-        return entries
-            .flatten()
-            .any(|entry| defines(&entry.path(), function));
-    }
+fn defines(path: &str, function: &str) -> bool {
     let head = format!("fn {function}(");
-    read_to_string(path).is_ok_and(|text| text.contains(&head))
+    sources(path).iter().any(|file| read(file).contains(&head))
 }
