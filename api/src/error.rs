@@ -28,9 +28,10 @@ pub(crate) fn refuse_invalid<'a>(
     let unknown = unknown.map(|name| FieldError::new(name, invalid.clone()));
     errors.extend(unknown.take(MAX_ERRORS));
     errors.truncate(MAX_ERRORS);
-    match errors.is_empty() {
-        true => Ok(()),
-        false => Err(HttpProblem::invalid(errors)),
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(HttpProblem::invalid(errors))
     }
 }
 

@@ -24,8 +24,9 @@ fn refuse_header(
     problem: &str,
     fix: &str,
 ) -> Result<(), HttpProblem> {
-    match headers.contains_key(name) {
-        false => Ok(()),
-        true => Err(HttpProblem::invalid_field(name, problem, fix)),
+    if headers.contains_key(name) {
+        Err(HttpProblem::invalid_field(name, problem, fix))
+    } else {
+        Ok(())
     }
 }

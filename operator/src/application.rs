@@ -52,9 +52,10 @@ impl Context {
         // Each write updates this copy, because the next one needs its resourceVersion.
         let resource = &mut resource.clone();
         let is_deleted = resource.metadata.deletion_timestamp.is_some();
-        let result = match is_deleted {
-            true => self.delete(resource).await,
-            false => self.apply(resource).await,
+        let result = if is_deleted {
+            self.delete(resource).await
+        } else {
+            self.apply(resource).await
         };
         let failure = match result {
             // The resource may not exist any more.

@@ -137,12 +137,11 @@ impl Applier<'_> {
         // The Service and the disruption budgets exist before the pods they select.
         self.apply_object(service).await?;
         self.apply_all(disruption_budgets).await?;
-        let migration = match self.is_hibernating {
-            true => {
-                let job = migration::current_job(self.children, migration);
-                migration::state(self.children, &job)
-            }
-            false => self.apply_migration(migration).await?,
+        let migration = if self.is_hibernating {
+            let job = migration::current_job(self.children, migration);
+            migration::state(self.children, &job)
+        } else {
+            self.apply_migration(migration).await?
         };
         // Once any migration has succeeded, a missing API Deployment is created even if the current migration has not,
         // so that a failed migration cannot keep the API down. Before, the database may belong to another system. A Job that

@@ -128,10 +128,7 @@ fn namespaces(names: Option<&String>) -> Vec<Option<String>> {
         .collect();
     named.sort();
     named.dedup();
-    match named.is_empty() {
-        true => vec![None],
-        false => named,
-    }
+    if named.is_empty() { vec![None] } else { named }
 }
 
 #[cfg(test)]

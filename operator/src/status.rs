@@ -91,9 +91,10 @@ pub fn compute(
         worker_replicas: (!workers.is_empty())
             .then(|| workers.iter().map(|workers| workers.replicas).sum()),
         api: api.or_else(|| before.api.clone()),
-        workers: match workers.is_empty() {
-            true => before.workers.clone(),
-            false => workers,
+        workers: if workers.is_empty() {
+            before.workers.clone()
+        } else {
+            workers
         },
         conditions: conditions::compute(resource, observed, &before.conditions, now),
     }

@@ -156,9 +156,10 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
         .prefix("data-")
         .tempdir_in(bench_dir()?)?;
     let other_programs = machine::OtherPrograms::start()?;
-    let parts = match only.is_empty() {
-        true => Part::value_variants(),
-        false => only,
+    let parts = if only.is_empty() {
+        Part::value_variants()
+    } else {
+        only
     };
     let mut results = Results::default();
     for part in parts {

@@ -60,9 +60,10 @@ enum Part {
 
 pub(crate) async fn measure(args: StackArgs) -> Result<()> {
     let workload = Workload::FULL;
-    let parts = match args.only.is_empty() {
-        true => Part::value_variants(),
-        false => &args.only,
+    let parts = if args.only.is_empty() {
+        Part::value_variants()
+    } else {
+        &args.only
     };
     let start = Instant::now();
     let mut results = Results::default();

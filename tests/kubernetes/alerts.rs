@@ -157,9 +157,10 @@ impl AlertTest {
             clients.spawn(async move {
                 loop {
                     let call = client.call(method.clone(), &messages);
-                    let call = match method == Method::GET {
-                        true => call,
-                        false => call.json(json!({ "content": "one of many" })),
+                    let call = if method == Method::GET {
+                        call
+                    } else {
+                        call.json(json!({ "content": "one of many" }))
                     };
                     call.try_send().await.ok();
                     tokio::time::sleep(pause).await;

@@ -145,9 +145,12 @@ fn pods_with_metrics(system: &System) -> BTreeSet<PodLabels> {
     let labels = |pod: &Value| {
         let metadata = &pod["metadata"];
         let labels = &metadata["labels"];
-        let system_labels = |label: &str| match labels["app.kubernetes.io/name"] == "chatsystem" {
-            true => text(&labels[label]).to_owned(),
-            false => String::new(),
+        let system_labels = |label: &str| {
+            if labels["app.kubernetes.io/name"] == "chatsystem" {
+                text(&labels[label]).to_owned()
+            } else {
+                String::new()
+            }
         };
         [
             text(&metadata["namespace"]).to_owned(),

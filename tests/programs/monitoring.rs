@@ -182,9 +182,12 @@ fn values_of<'a>(value: &'a Value, name: &str) -> Vec<&'a Value> {
         Value::Array(values) => values.iter().flat_map(|v| values_of(v, name)).collect(),
         Value::Object(fields) => fields
             .iter()
-            .flat_map(|(field, v)| match field == name {
-                true => vec![v],
-                false => values_of(v, name),
+            .flat_map(|(field, v)| {
+                if field == name {
+                    vec![v]
+                } else {
+                    values_of(v, name)
+                }
             })
             .collect(),
         _ => Vec::new(),

@@ -180,9 +180,10 @@ async fn a_condition_that_is_not_checked_is_refused() {
         (application, "if-none-match", "If-None-Match"),
         (application, "if-match", "If-Match"),
     ] {
-        let body = match path == message {
-            true => json!({ "content": "b" }),
-            false => json!({ "name": "b" }),
+        let body = if path == message {
+            json!({ "content": "b" })
+        } else {
+            json!({ "name": "b" })
         };
         for method in [Method::PUT, Method::PATCH, Method::DELETE] {
             let call = system.call(method, path).header(header, "*");

@@ -157,9 +157,10 @@ impl Browser {
         let response = request.send().await.expect("chromedriver answers");
         let is_success = response.status().is_success();
         let mut body: Value = response.json().await.expect("the response is JSON");
-        match is_success {
-            true => Ok(body["value"].take()),
-            false => Err(body["value"]["message"].to_string()),
+        if is_success {
+            Ok(body["value"].take())
+        } else {
+            Err(body["value"]["message"].to_string())
         }
     }
 }

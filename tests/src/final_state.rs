@@ -167,12 +167,13 @@ async fn search_until_all_are_found(
     rows: &BTreeMap<u64, Row>,
 ) -> BTreeSet<u64> {
     // The words of the writers differ only in the number at their end. A search without it finds the messages of all.
-    let words: BTreeSet<&str> = match rows.len() as u64 <= MAX_HITS {
-        true => words
+    let words: BTreeSet<&str> = if rows.len() as u64 <= MAX_HITS {
+        words
             .iter()
             .map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()))
-            .collect(),
-        false => words.clone(),
+            .collect()
+    } else {
+        words.clone()
     };
     let deadline = Instant::now() + INDEX_DEADLINE;
     loop {

@@ -325,8 +325,9 @@ pub fn run(command: &mut Command, input: &str) -> Result<String, String> {
         child.wait_with_output()
     });
     let output = output.expect("a child can be waited for");
-    match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
-        false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+    if output.status.success() {
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).trim().to_owned())
     }
 }

@@ -217,9 +217,10 @@ impl Writer {
     }
 
     async fn create_message(&mut self) {
-        let scope = match self.rng.random_bool(0.1) {
-            true => self.own_chat(),
-            false => None,
+        let scope = if self.rng.random_bool(0.1) {
+            self.own_chat()
+        } else {
+            None
         };
         let scope = scope.unwrap_or_else(|| {
             let chat = self.rng.random_range(0..self.load.chats.len());
@@ -314,9 +315,10 @@ impl Writer {
 
     /// One of the messages that this client created, or sometimes one of its chats.
     fn random_object(&mut self) -> Option<(Scope, u64)> {
-        let objects = match self.rng.random_bool(0.1) {
-            true => &self.own_chats,
-            false => &self.messages,
+        let objects = if self.rng.random_bool(0.1) {
+            &self.own_chats
+        } else {
+            &self.messages
         };
         if objects.is_empty() {
             return None;
@@ -344,16 +346,13 @@ impl Writer {
         let client = client.expect("`wait_for` returns a client");
         let invoked_at = self.load.now();
         let request = request(&client, scope, number, &invocation).try_send();
-        let response = match self.rng.random_bool(self.load.hang_ups) {
-            true => {
-                let patience = self.last_duration.mul_f64(self.rng.random());
-                tokio::time::timeout(patience, request).await
-            }
-            false => {
-                let response = request.await;
-                self.last_duration = Duration::from_nanos(self.load.now() - invoked_at);
-                Ok(response)
-            }
+        let response = if self.rng.random_bool(self.load.hang_ups) {
+            let patience = self.last_duration.mul_f64(self.rng.random());
+            tokio::time::timeout(patience, request).await
+        } else {
+            let response = request.await;
+            self.last_duration = Duration::from_nanos(self.load.now() - invoked_at);
+            Ok(response)
         };
         let (result, reason) = match response {
             Ok(Ok(response)) => {

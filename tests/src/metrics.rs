@@ -102,9 +102,10 @@ pub fn wait_for_empty_queues(client: &Client, timeout: Duration) -> impl Future<
 pub fn wait_until_idle(client: &Client, timeout: Duration) -> impl Future<Output = ()> {
     // The statistics of the queues are up to `LAG` old, and not all of the same time. Therefore they must show no
     // work for that long.
-    let lag = match client.stores_on_accept() {
-        true => Duration::ZERO,
-        false => LAG,
+    let lag = if client.stores_on_accept() {
+        Duration::ZERO
+    } else {
+        LAG
     };
     let idle_since = Cell::new(None);
     let idle = eventually(

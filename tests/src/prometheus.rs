@@ -149,9 +149,10 @@ fn expressions(rules: &[Value]) -> BTreeSet<(String, String)> {
         .map(|query| (query.panel, select_all_systems(&query.expression)));
     let mut expressions: BTreeSet<_> = panels.collect();
     for rule in rules {
-        let names = match rule["type"] == "alerting" {
-            true => metrics_in(text(&rule["query"])).collect(),
-            false => vec![text(&rule["name"])],
+        let names = if rule["type"] == "alerting" {
+            metrics_in(text(&rule["query"])).collect()
+        } else {
+            vec![text(&rule["name"])]
         };
         expressions.extend(
             names

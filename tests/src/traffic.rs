@@ -36,9 +36,10 @@ pub async fn send_traffic(client: Client) {
         let stream = client.call(Method::GET, &events).open_stream().await;
         for (method, path) in &requests {
             let call = client.call(method.clone(), path);
-            let call = match *method == Method::GET {
-                true => call,
-                false => call.json(&content),
+            let call = if *method == Method::GET {
+                call
+            } else {
+                call.json(&content)
             };
             call.try_send().await.ok();
         }

@@ -52,9 +52,10 @@ pub async fn consume(
         let may_start = paused_until.is_none() && in_progress.len() < limits.max_concurrent;
         let is_idle = storing.batches.load(Ordering::Relaxed) == 0;
         let collecting = async {
-            match is_idle {
-                true => batch::collect(&mut *deliveries, limits, previous, &mut batch).await,
-                false => batch::collect_full(&mut *deliveries, limits, &mut batch).await,
+            if is_idle {
+                batch::collect(&mut *deliveries, limits, previous, &mut batch).await
+            } else {
+                batch::collect_full(&mut *deliveries, limits, &mut batch).await
             }
         };
         tokio::select! {
@@ -130,9 +131,10 @@ impl ProcessedBatch {
     /// How long to wait before the next batch: zero, unless a backend was unavailable or a command was newer
     /// than this worker. Logs the failure.
     fn pause(self, queue: Queue, pauses: &mut ExponentialBackoff) -> Duration {
-        let newer_command_pause = match self.has_newer_command {
-            true => NEWER_COMMAND_PAUSE,
-            false => Duration::ZERO,
+        let newer_command_pause = if self.has_newer_command {
+            NEWER_COMMAND_PAUSE
+        } else {
+            Duration::ZERO
         };
         let Some(error) = self.failure else {
             *pauses = PAUSES.build();

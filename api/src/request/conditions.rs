@@ -183,9 +183,10 @@ impl IfNoneMatch {
             Some(Tags::Listed(tags)) => tags.contains(tag),
             Some(Tags::Invalid) | None => false,
         };
-        tag.add_to(match is_known {
-            true => StatusCode::NOT_MODIFIED.into_response(),
-            false => response(),
+        tag.add_to(if is_known {
+            StatusCode::NOT_MODIFIED.into_response()
+        } else {
+            response()
         })
     }
 }

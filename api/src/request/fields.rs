@@ -246,9 +246,12 @@ impl<T: Field> Field for Option<T> {
 impl Field for String {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
         let json = value.get();
-        serde_json::from_str(json).map_err(|_| match json.starts_with('"') {
-            true => InvalidValue::half_character(json),
-            false => InvalidValue::new(format!("is {}", json_type(value)), "send a string"),
+        serde_json::from_str(json).map_err(|_| {
+            if json.starts_with('"') {
+                InvalidValue::half_character(json)
+            } else {
+                InvalidValue::new(format!("is {}", json_type(value)), "send a string")
+            }
         })
     }
 

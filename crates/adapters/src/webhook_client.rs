@@ -131,12 +131,13 @@ fn check_response(response: &Response) -> Result<(), WebhookFailure> {
     if status.is_success() {
         return Ok(());
     }
-    let error = match status.is_redirection() {
-        true => format!(
+    let error = if status.is_redirection() {
+        format!(
             "the receiver redirects (status {}), which is not followed: change the URL",
             status.as_u16()
-        ),
-        false => format!("the receiver responded with status {}", status.as_u16()),
+        )
+    } else {
+        format!("the receiver responded with status {}", status.as_u16())
     };
     let retry_after = response.headers().get(RETRY_AFTER);
     Err(WebhookFailure {

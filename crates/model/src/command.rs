@@ -258,9 +258,10 @@ pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
     };
     // A newer command may have a shape that this program cannot parse, so only its version is read.
     let Version { version } = serde_json::from_slice(bytes).map_err(malformed)?;
-    match version > VERSION {
-        true => Err(DecodeError::Newer(version)),
-        false => envelope.map_err(malformed),
+    if version > VERSION {
+        Err(DecodeError::Newer(version))
+    } else {
+        envelope.map_err(malformed)
     }
 }
 

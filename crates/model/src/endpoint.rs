@@ -97,12 +97,13 @@ pub fn check_credentials(url: &str) -> Result<(), &'static str> {
         let digits = text.as_bytes().get(..2);
         digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
     };
-    match !path.contains('@') && credentials.split('%').skip(1).all(is_encoded) {
-        true => Ok(()),
-        false => Err(
+    if !path.contains('@') && credentials.split('%').skip(1).all(is_encoded) {
+        Ok(())
+    } else {
+        Err(
             "contains a user or a password that is not percent-encoded: \
              write % as %25, / as %2F, ? as %3F, # as %23, @ as %40 and \\ as %5C",
-        ),
+        )
     }
 }
 
@@ -134,9 +135,12 @@ pub fn join_url(part: impl Fn(&str) -> Option<String>) -> Option<String> {
         (user, password) if user.is_empty() && password.is_empty() => String::new(),
         (user, password) => format!("{user}:{password}@"),
     };
-    let after = |separator: char, text: String| match text.is_empty() {
-        true => text,
-        false => format!("{separator}{text}"),
+    let after = |separator: char, text: String| {
+        if text.is_empty() {
+            text
+        } else {
+            format!("{separator}{text}")
+        }
     };
     let port = after(':', text("port"));
     let path = after('/', encoded("database") + &encoded("vhost"));
@@ -150,16 +154,20 @@ pub fn complete_url(url: &str, scheme: &str, port: u16) -> String {
     };
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let host = authority.rsplit('@').next().unwrap_or_default();
-    match host.contains(':') && !host.ends_with(']') {
-        true => format!("{scheme}:{url}"),
-        false => format!("{scheme}://{authority}:{port}{path}"),
+    if host.contains(':') && !host.ends_with(']') {
+        format!("{scheme}:{url}")
+    } else {
+        format!("{scheme}://{authority}:{port}{path}")
     }
 }
 
 fn percent_encode(text: &str) -> String {
-    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
+    let encode = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
     };
     text.bytes().map(encode).collect()
 }

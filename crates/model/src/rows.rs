@@ -268,12 +268,13 @@ pub struct Count {
 
 impl Count {
     fn of_row(is_live: bool, bytes: usize) -> Self {
-        match is_live {
-            true => Self {
+        if is_live {
+            Self {
                 n: 1,
                 bytes: (bytes as u64).cast_signed(),
-            },
-            false => Self::default(),
+            }
+        } else {
+            Self::default()
         }
     }
 }

@@ -104,9 +104,10 @@ impl WebhookUrl {
         if Url::parse(&self.0).is_ok_and(may_allow) {
             return Ok(());
         }
-        let (problem, fix) = match self.0.starts_with("https:") {
-            true => ("has no public host", "send the URL of a public host"),
-            false => ("is not https", "send an https URL"),
+        let (problem, fix) = if self.0.starts_with("https:") {
+            ("has no public host", "send the URL of a public host")
+        } else {
+            ("is not https", "send an https URL")
         };
         let fix = format!("{fix}, or add the network of the host to CHAT_WEBHOOK_NETWORKS");
         Err(InvalidValue::new(problem, fix))

@@ -162,14 +162,15 @@ impl Ops {
     }
 
     pub async fn rename_application(&self, tenant: TenantId, name: Name) -> Result<Application> {
-        match self
+        if self
             .ports
             .store
             .rename_application(tenant, &name, clock::now())
             .await?
         {
-            true => self.application(tenant).await,
-            false => Err(Error::NotFound),
+            self.application(tenant).await
+        } else {
+            Err(Error::NotFound)
         }
     }
 
@@ -180,9 +181,10 @@ impl Ops {
                 store.delete_application(tenant, clock::now()).await
             })
             .await?;
-        match deleted {
-            true => Ok(()),
-            false => Err(Error::NotFound),
+        if deleted {
+            Ok(())
+        } else {
+            Err(Error::NotFound)
         }
     }
 

@@ -125,9 +125,10 @@ impl<'a> Explanations<'a> {
     async fn add(&mut self, explanation: Explanation) -> Result<()> {
         self.pending_gaps += explanation.gaps.len();
         self.pending.push(explanation);
-        match self.pending_gaps >= GAPS_PER_TRANSACTION {
-            true => self.write().await,
-            false => Ok(()),
+        if self.pending_gaps >= GAPS_PER_TRANSACTION {
+            self.write().await
+        } else {
+            Ok(())
         }
     }
 

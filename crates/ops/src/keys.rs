@@ -69,9 +69,10 @@ impl Ops {
                 store.revoke_key(tenant, id, clock::now()).await
             })
             .await?;
-        match revoked {
-            true => Ok(()),
-            false => Err(Error::NotFound),
+        if revoked {
+            Ok(())
+        } else {
+            Err(Error::NotFound)
         }
     }
 }

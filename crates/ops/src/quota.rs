@@ -17,9 +17,10 @@ impl Ops {
                 store.set_quota(tenant, quota, clock::now()).await
             })
             .await?;
-        match set {
-            true => self.application(tenant).await,
-            false => Err(Error::NotFound),
+        if set {
+            self.application(tenant).await
+        } else {
+            Err(Error::NotFound)
         }
     }
 

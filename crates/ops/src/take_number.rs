@@ -117,9 +117,10 @@ impl Ops {
         let store = &self.ports.store;
         let bind = || store.bind_chat(request.tenant, request.uid, number, fingerprint);
         let bound = retry_conflicts(bind).await?;
-        match bound.fingerprint == fingerprint {
-            true => Ok(bound.number),
-            false => Err(Error::IdempotencyMismatch),
+        if bound.fingerprint == fingerprint {
+            Ok(bound.number)
+        } else {
+            Err(Error::IdempotencyMismatch)
         }
     }
 
@@ -138,13 +139,16 @@ impl Ops {
                 Err(Error::Gone)
             }
             Lookup::NeverStored(_) => Err(Error::NotFound),
-            Lookup::Absent => match self
-                .was_assigned(Scope::Chats(chat.app), chat.number)
-                .await?
-            {
-                true => Err(Error::NotYetStored),
-                false => Err(Error::NotFound),
-            },
+            Lookup::Absent => {
+                if self
+                    .was_assigned(Scope::Chats(chat.app), chat.number)
+                    .await?
+                {
+                    Err(Error::NotYetStored)
+                } else {
+                    Err(Error::NotFound)
+                }
+            }
         }
     }
 
@@ -170,10 +174,13 @@ impl Ops {
             Lookup::Live(object) => Ok(MaybeStored::Stored(object)),
             Lookup::Deleted => Err(Error::Gone),
             Lookup::NeverStored(cause) => Err(Error::NeverStored { cause }),
-            Lookup::Absent => match self.was_assigned(scope, number).await? {
-                true => Ok(MaybeStored::Processing),
-                false => Err(Error::NotFound),
-            },
+            Lookup::Absent => {
+                if self.was_assigned(scope, number).await? {
+                    Ok(MaybeStored::Processing)
+                } else {
+                    Err(Error::NotFound)
+                }
+            }
         }
     }
 }

@@ -117,9 +117,10 @@ impl Ops {
     pub async fn delete_webhook(&self, tenant: TenantId, id: &str) -> Result<()> {
         let id = self.webhook(tenant, id).await?.id;
         let store = &self.ports.store;
-        match retry_conflicts(|| store.delete_webhook(tenant, id)).await? {
-            true => Ok(()),
-            false => Err(Error::NotFound),
+        if retry_conflicts(|| store.delete_webhook(tenant, id)).await? {
+            Ok(())
+        } else {
+            Err(Error::NotFound)
         }
     }
 

@@ -133,9 +133,10 @@ mod tests {
         Probe::new(name, required, move || {
             let ok = works.load(Ordering::Relaxed);
             async move {
-                match ok {
-                    true => Ok(()),
-                    false => Err(Error::Busy("restarting".into())),
+                if ok {
+                    Ok(())
+                } else {
+                    Err(Error::Busy("restarting".into()))
                 }
             }
         })

@@ -18,9 +18,10 @@ pub(crate) fn parse(
     let is_blank = |name: &OsStr| read(name).as_deref() == Some("");
     let mut attempt = command.clone().mut_args(|arg| {
         // An empty variable counts as not set.
-        match arg.get_env().is_some_and(is_blank) {
-            true => arg.env(None),
-            false => arg,
+        if arg.get_env().is_some_and(is_blank) {
+            arg.env(None)
+        } else {
+            arg
         }
     });
     let mut problems = Vec::new();
@@ -28,9 +29,10 @@ pub(crate) fn parse(
         match attempt.clone().try_get_matches_from(arguments) {
             Ok(matches) => {
                 problems.extend(conflicts(command, &matches));
-                return match problems.is_empty() {
-                    true => Ok(matches),
-                    false => Err(invalid(&problems)),
+                return if problems.is_empty() {
+                    Ok(matches)
+                } else {
+                    Err(invalid(&problems))
                 };
             }
             Err(error) => {

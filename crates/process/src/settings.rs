@@ -230,9 +230,10 @@ impl Serving {
 
 /// The value of `CHAT_RATE_LIMIT` when it is not set: requests are limited if other machines can connect.
 pub fn default_rate_limit(listen: SocketAddr) -> &'static str {
-    match is_local(listen) {
-        true => "off",
-        false => "general=100/s,create=50/s",
+    if is_local(listen) {
+        "off"
+    } else {
+        "general=100/s,create=50/s"
     }
 }
 

@@ -44,9 +44,10 @@ impl LastApply {
     /// The outcome if nothing has to be written. Before the watch delivers the last apply, the facts of the child are
     /// outdated: its rollout would seem to be finished.
     fn outcome(&self, current: &ChildState) -> ApplyOutcome {
-        match self.is_delivered(current) {
-            true => ApplyOutcome::Unchanged,
-            false => ApplyOutcome::Changed,
+        if self.is_delivered(current) {
+            ApplyOutcome::Unchanged
+        } else {
+            ApplyOutcome::Changed
         }
     }
 }
@@ -138,9 +139,10 @@ impl Applier<'_> {
             }
         };
         let previous_version = current.map(|current| current.resource_version.clone());
-        let outcome = match previous_version == meta.resource_version {
-            true => ApplyOutcome::Unchanged,
-            false => ApplyOutcome::Changed,
+        let outcome = if previous_version == meta.resource_version {
+            ApplyOutcome::Unchanged
+        } else {
+            ApplyOutcome::Changed
         };
         if outcome == ApplyOutcome::Changed {
             let name = &desired.id.name;

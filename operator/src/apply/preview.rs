@@ -92,10 +92,13 @@ pub async fn preview(
             }
             None => preview.creates.push(id),
             Some(current) if desired.is_last_applied(current) => {}
-            Some(_) => match replaces_pods(client, namespace, &desired).await? {
-                true => preview.restarts.push(id),
-                false => preview.changes.push(id),
-            },
+            Some(_) => {
+                if replaces_pods(client, namespace, &desired).await? {
+                    preview.restarts.push(id)
+                } else {
+                    preview.changes.push(id)
+                }
+            }
         }
     }
     preview.deletes = superfluous(&children, &desired_children, &missing_kinds);

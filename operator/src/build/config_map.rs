@@ -78,12 +78,13 @@ fn numbering(mode: NumberingMode) -> &'static str {
 }
 
 fn rate_limit(limit: &RateLimit) -> String {
-    match limit.enabled {
-        false => "off".to_owned(),
-        true => format!(
+    if limit.enabled {
+        format!(
             "general={}/s,create={}/s",
             limit.requests_per_second, limit.creates_per_second
-        ),
+        )
+    } else {
+        "off".to_owned()
     }
 }
 

@@ -18,9 +18,10 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 const DNS_PORTS: [i32; 2] = [53, 5353];
 
 pub(super) fn build(system: &System) -> Vec<NetworkPolicy> {
-    match system.spec.network_policy.enabled {
-        true => vec![all_pods(system), api(system)],
-        false => Vec::new(),
+    if system.spec.network_policy.enabled {
+        vec![all_pods(system), api(system)]
+    } else {
+        Vec::new()
     }
 }
 

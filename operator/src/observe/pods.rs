@@ -92,9 +92,10 @@ impl PodObservation {
             None
         } else {
             // While enough pods are available, new ones get time to start.
-            let latest = match is_available {
-                true => now - START_TIME,
-                false => Timestamp::MAX,
+            let latest = if is_available {
+                now - START_TIME
+            } else {
+                Timestamp::MAX
             };
             let (namespace, name) = (system.namespace().unwrap_or_default(), system.name_any());
             let failure = match refused_pods(client, &namespace, children, migration_job).await {
@@ -184,9 +185,10 @@ fn migration_failure(pods: &[Pod], migration_job: &str, now: Timestamp) -> Optio
     let pods = pods
         .iter()
         .filter(|pod| job_name(pod) == Some(migration_job));
-    match pods.clone().any(|pod| has_started(pod, now)) {
-        true => None,
-        false => migration::last_failure(pods),
+    if pods.clone().any(|pod| has_started(pod, now)) {
+        None
+    } else {
+        migration::last_failure(pods)
     }
 }
 
@@ -370,9 +372,10 @@ fn pod_failure(pod: &Pod, reason: &str, message: &str) -> Failure {
 /// The URL of a port of the pod. `None` before the pod has an address.
 pub(super) fn pod_url(pod: &Pod, port: i32) -> Option<String> {
     let address = pod.status.as_ref()?.pod_ip.as_ref()?;
-    let host = match address.contains(':') {
-        true => format!("[{address}]"),
-        false => address.clone(),
+    let host = if address.contains(':') {
+        format!("[{address}]")
+    } else {
+        address.clone()
     };
     Some(format!("http://{host}:{port}"))
 }

@@ -183,13 +183,14 @@ fn ready(resource: &ChatSystem, observed: &Observation, cause: Option<&Cause>) -
 /// Reconciling or Stalled, by which Flux and others that follow kstatus know whether to wait for a system that is not ready.
 /// Progressing does not tell this: it is also True while a ready system is scaled.
 fn unready(type_: &'static str, applies: bool, ready: &NewCondition) -> NewCondition {
-    match applies {
-        true => NewCondition {
+    if applies {
+        NewCondition {
             type_,
             status: "True",
             ..ready.clone()
-        },
-        false => condition(type_, "False", &ready.reason, ""),
+        }
+    } else {
+        condition(type_, "False", &ready.reason, "")
     }
 }
 
@@ -210,9 +211,10 @@ fn first_cause(
         let reason = field.map_or("InvalidSpec", |field| field.reason.name());
         let failure = Failure::new(reason, invalid.to_string());
         let mut fields = invalid.0.iter();
-        return Some(match fields.all(|field| field.reason.is_missing_object()) {
-            true => Cause::Temporary(failure),
-            false => Cause::Lasting(failure),
+        return Some(if fields.all(|field| field.reason.is_missing_object()) {
+            Cause::Temporary(failure)
+        } else {
+            Cause::Lasting(failure)
         });
     }
     if let Some(failed) = &observed.failed {

@@ -64,9 +64,10 @@ impl StatusWriter {
         event: SystemEvent,
     ) {
         let kubernetes_event = Event {
-            type_: match event.is_warning {
-                true => EventType::Warning,
-                false => EventType::Normal,
+            type_: if event.is_warning {
+                EventType::Warning
+            } else {
+                EventType::Normal
             },
             reason: event.reason,
             // The API server refuses longer notes.

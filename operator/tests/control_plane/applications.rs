@@ -268,9 +268,10 @@ impl Interceptor for LostResponse {
         if !is_write || !self.is_armed.swap(false, Ordering::SeqCst) {
             return Action::Forward;
         }
-        match self.is_executed {
-            true => Action::DropResponse,
-            false => Action::DropRequest,
+        if self.is_executed {
+            Action::DropResponse
+        } else {
+            Action::DropRequest
         }
     }
 }
@@ -290,9 +291,10 @@ async fn interrupt(namespace: TestNamespace, is_executed: bool) {
     let mut before = String::new();
     for is_new in [true, false] {
         lost_response.is_armed.store(true, Ordering::SeqCst);
-        match is_new {
-            true => drop(create(&namespace, "billing", "Retain").await),
-            false => rotate_key(&namespace, "billing", "1").await,
+        if is_new {
+            drop(create(&namespace, "billing", "Retain").await)
+        } else {
+            rotate_key(&namespace, "billing", "1").await
         }
         let (token, key) = wait_for_key(&namespace, "billing", &before).await;
         let application = api.only_application();

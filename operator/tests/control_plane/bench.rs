@@ -186,9 +186,10 @@ async fn wait_until_ready(namespace: &TestNamespace, systems: usize) {
         };
         // The watch has failed and is retried.
         let Ok(Some(system)) = next else { continue };
-        match is_ready(&system) {
-            true => ready.insert(system.name_any()),
-            false => ready.remove(&system.name_any()),
+        if is_ready(&system) {
+            ready.insert(system.name_any())
+        } else {
+            ready.remove(&system.name_any())
         };
         if ready.len() > max_ready {
             (max_ready, since) = (ready.len(), Instant::now());

@@ -156,15 +156,16 @@ fn job_status(job: &Job, fails: bool) -> Option<JobStatus> {
         last_transition_time: Some(now.clone()),
         last_probe_time: Some(now.clone()),
     };
-    let conditions = match fails {
-        true => vec![
+    let conditions = if fails {
+        vec![
             condition("FailureTarget", "BackoffLimitExceeded"),
             condition("Failed", "BackoffLimitExceeded"),
-        ],
-        false => vec![
+        ]
+    } else {
+        vec![
             condition("SuccessCriteriaMet", "CompletionsReached"),
             condition("Complete", "CompletionsReached"),
-        ],
+        ]
     };
     Some(JobStatus {
         start_time: Some(now.clone()),

@@ -90,9 +90,10 @@ struct WithoutPodMonitors;
 
 impl Interceptor for WithoutPodMonitors {
     fn action(&self, _: Operation, path: &str) -> Action {
-        match path.contains("/podmonitors") {
-            true => Action::RespondError(404),
-            false => Action::Forward,
+        if path.contains("/podmonitors") {
+            Action::RespondError(404)
+        } else {
+            Action::Forward
         }
     }
 }

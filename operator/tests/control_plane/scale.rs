@@ -274,9 +274,10 @@ struct Forbidden(&'static str);
 
 impl Interceptor for Forbidden {
     fn action(&self, _: Operation, path: &str) -> Action {
-        match path.contains(self.0) {
-            true => Action::RespondError(403),
-            false => Action::Forward,
+        if path.contains(self.0) {
+            Action::RespondError(403)
+        } else {
+            Action::Forward
         }
     }
 }

@@ -20,9 +20,10 @@ struct RecordedLists(Mutex<BTreeMap<String, Bytes>>);
 impl Interceptor for RecordedLists {
     fn action(&self, operation: Operation, path: &str) -> Action {
         let is_recorded = self.0.lock().unwrap().contains_key(path);
-        match operation == Operation::Read && is_list(path) && !is_recorded {
-            true => Action::ForwardAndRecord,
-            false => Action::Forward,
+        if operation == Operation::Read && is_list(path) && !is_recorded {
+            Action::ForwardAndRecord
+        } else {
+            Action::Forward
         }
     }
 

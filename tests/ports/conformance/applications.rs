@@ -183,9 +183,10 @@ pub(crate) async fn a_deletion_between_two_pages_hides_no_application(store: Sto
     let tokens: Vec<Token> = listed.data.iter().map(|listed| listed.token).collect();
     let positions =
         [first.token, second.token].map(|token| tokens.iter().position(|t| *t == token));
-    let (earlier, later) = match positions[0] < positions[1] {
-        true => (first, second),
-        false => (second, first),
+    let (earlier, later) = if positions[0] < positions[1] {
+        (first, second)
+    } else {
+        (second, first)
     };
     earlier.delete().await;
     let (rest, _) = store

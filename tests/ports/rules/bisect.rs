@@ -32,9 +32,12 @@ fn batch(size: u64, refused: &[usize]) -> Vec<Command> {
     (1..=size)
         .map(|n| create_message(n, "text"))
         .enumerate()
-        .map(|(place, command)| match refused.contains(&place) {
-            true => create_message(place as u64 + 1, REFUSED_CONTENT),
-            false => command,
+        .map(|(place, command)| {
+            if refused.contains(&place) {
+                create_message(place as u64 + 1, REFUSED_CONTENT)
+            } else {
+                command
+            }
         })
         .collect()
 }
@@ -66,10 +69,11 @@ proptest! {
         let commands = batch(1_000, &refused);
         let (results, index) = futures::executor::block_on(store(&rows, Queue::Messages, &commands));
         for (place, result) in results.iter().enumerate() {
-            match refused.contains(&place) {
-                true => prop_assert!(matches!(result, CommandResult::Refused(why) if why.contains("refused"))),
-                false => prop_assert!(is_done(result, CommandOutcome::New), "{place}: {result:?}"),
-            }
+            if refused.contains(&place) {
+prop_assert!(matches!(result, CommandResult::Refused(why) if why.contains("refused")))
+} else {
+prop_assert!(is_done(result, CommandOutcome::New), "{place}: {result:?}")
+}
         }
         prop_assert_eq!(rows.messages().len(), 1_000 - refused.len());
         prop_assert_eq!(index.len(), 1_000 - refused.len());

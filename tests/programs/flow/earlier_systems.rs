@@ -68,9 +68,10 @@ pub(super) async fn requests_of_earlier_systems_work(addresses: &Addresses) {
         let is_read = !["-X", " -d ", "--form"]
             .iter()
             .any(|option| arguments.contains(option));
-        let response = match is_read {
-            true => eventually(TIMEOUT, send, is_expected).await,
-            false => send().await,
+        let response = if is_read {
+            eventually(TIMEOUT, send, is_expected).await
+        } else {
+            send().await
         };
         assert!(
             is_expected(&response),

@@ -45,9 +45,10 @@ impl Writer for FaultyWriter {
             plan
         };
         let applied = self.writer.apply(keys, &plan_or_refuse).await?;
-        match refused.load(Ordering::Relaxed) {
-            true => Err(Error::Refused("the content".into())),
-            false => Ok(applied),
+        if refused.load(Ordering::Relaxed) {
+            Err(Error::Refused("the content".into()))
+        } else {
+            Ok(applied)
         }
     }
 }
@@ -61,9 +62,10 @@ struct FaultyIndex {
 #[async_trait]
 impl Search for FaultyIndex {
     async fn write(&self, writes: &[IndexWrite]) -> Result<Vec<Result<()>>> {
-        match self.unavailable.load(Ordering::Relaxed) {
-            true => Err(Error::unavailable("index", "unavailable")),
-            false => self.search.write(writes).await,
+        if self.unavailable.load(Ordering::Relaxed) {
+            Err(Error::unavailable("index", "unavailable"))
+        } else {
+            self.search.write(writes).await
         }
     }
     async fn query(&self, request: &SearchRequest) -> Result<Hits> {

@@ -26,9 +26,10 @@ pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Resul
     let (counts, drifts) = counts::audit(&*ports.store, arguments.repair).await?;
     let (global_reader, search) = (&*ports.store, &*ports.search);
     let index = index::audit(INDEXING_TIMEOUT, global_reader, search, &mut |_| {}).await?;
-    let rows_written = match arguments.repair && index.differing > 0 {
-        true => index::repair(global_reader, search).await?.rows_written,
-        false => 0,
+    let rows_written = if arguments.repair && index.differing > 0 {
+        index::repair(global_reader, search).await?.rows_written
+    } else {
+        0
     };
     let report = Report {
         counts,

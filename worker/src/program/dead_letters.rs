@@ -19,12 +19,13 @@ pub(crate) async fn run(cluster: &Cluster, command: DeadLetterCommand) -> Result
             if letters.len() == LIST_LIMIT {
                 tracing::warn!("only {LIST_LIMIT} dead letters are listed; there may be more");
             }
-            match json {
-                true => format!(
+            if json {
+                format!(
                     "{:#}\n",
                     Value::Array(letters.iter().map(without_body).collect())
-                ),
-                false => table(&letters)?,
+                )
+            } else {
+                table(&letters)?
             }
         }
         DeadLetterCommand::Show { id } => match queue.dead_letter(&id).await? {

@@ -15,12 +15,13 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
         adopts: arguments.adopt,
     });
     let migrated = retry(|| sql::migrate_for(&mysql, owner.as_ref())).await?;
-    let mut text = match migrated.before == migrated.after {
-        true => format!("The schema has version {} already.\n", migrated.after),
-        false => format!(
+    let mut text = if migrated.before == migrated.after {
+        format!("The schema has version {} already.\n", migrated.after)
+    } else {
+        format!(
             "The schema was migrated from version {} to {}.\n",
             migrated.before, migrated.after
-        ),
+        )
     };
     if arguments.after_restore {
         let RaisedSequences { scopes, by } = sql::after_restore(&mysql).await?;

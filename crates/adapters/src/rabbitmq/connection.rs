@@ -58,12 +58,13 @@ impl Broker {
             uri.vhost = "/".to_owned();
         }
         uri.query.heartbeat = Some(HEARTBEAT_S);
-        let tls = match uses_tls {
-            true => Some(connector(endpoint).map_err(|why| {
+        let tls = if uses_tls {
+            Some(connector(endpoint).map_err(|why| {
                 let problem = format!("the CA certificates for {address} cannot be used: {why}");
                 invalid(InvalidValue::new(problem, "check the CA file"))
-            })?),
-            false => None,
+            })?)
+        } else {
+            None
         };
         let address = address.into();
         Ok(Self { uri, address, tls })

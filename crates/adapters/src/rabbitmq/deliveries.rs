@@ -282,9 +282,10 @@ impl Settle for CommandInProgress {
 
     async fn nack(self: Box<Self>, _why: Error) {
         let retry_time = self.command.message.received_at.elapsed();
-        match retry_time < MAX_RETRY_TIME && !self.is_newer {
-            true => self.put_back(),
-            false => self.command.postpone(),
+        if retry_time < MAX_RETRY_TIME && !self.is_newer {
+            self.put_back()
+        } else {
+            self.command.postpone()
         }
     }
 

@@ -185,9 +185,10 @@ impl Limiter for RedisLimiter {
             return verdicts;
         }
         let request = Request {
-            time_us: match self.uses_callers_clock {
-                true => (now.get() * 1_000).to_string(),
-                false => String::new(),
+            time_us: if self.uses_callers_clock {
+                (now.get() * 1_000).to_string()
+            } else {
+                String::new()
             },
             buckets: self.collect_uncounted(key, rates),
         };

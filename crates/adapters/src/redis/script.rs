@@ -48,9 +48,10 @@ impl Call<'_> {
 
     /// Like `run`, for optional calls. `None` if Redis is unavailable, without a delay if that is already known.
     pub(super) async fn try_run<T: FromRedisValue>(&self, server: &RedisServer) -> Option<T> {
-        match server.connection.allows_optional_call() {
-            true => self.run(server).await.ok(),
-            false => None,
+        if server.connection.allows_optional_call() {
+            self.run(server).await.ok()
+        } else {
+            None
         }
     }
 }

@@ -57,9 +57,10 @@ pub(super) async fn chats_of_member(
     } in rows
     {
         let has_unread = newest.is_some_and(|newest| newest.get() > read_through);
-        let unread = match has_unread {
-            true => unread(tx, tenant.app().chat(chat.number), user, read_through).await?,
-            false => 0,
+        let unread = if has_unread {
+            unread(tx, tenant.app().chat(chat.number), user, read_through).await?
+        } else {
+            0
         };
         chats.push(MemberChat {
             last_message: last_messages.remove(&chat.number),

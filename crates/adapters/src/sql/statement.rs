@@ -41,9 +41,10 @@ pub(super) fn select_chunks<T: Copy>(keys: impl IntoIterator<Item = T>) -> Vec<V
     let mut chunks = Vec::new();
     while let Some(last) = keys.last().copied() {
         let count = keys.len();
-        let size = match count > MAX_PADDED {
-            true => SIZES.into_iter().find(|size| *size <= count),
-            false => SIZES.into_iter().rev().find(|size| *size >= count),
+        let size = if count > MAX_PADDED {
+            SIZES.into_iter().find(|size| *size <= count)
+        } else {
+            SIZES.into_iter().rev().find(|size| *size >= count)
         };
         let size = size.expect("there is a size for any number of keys");
         let rest = keys.split_off(size.min(count));

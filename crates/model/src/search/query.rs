@@ -76,9 +76,10 @@ impl Query {
                 tokens.truncate(Self::MAX_TOKENS_PER_PIECE);
             }
             let piece = Piece::new(&forms, chunk.quote, index + 1 == count);
-            match chunk.is_excluded {
-                true => exclusions.push(piece),
-                false => pieces.push(piece),
+            if chunk.is_excluded {
+                exclusions.push(piece)
+            } else {
+                pieces.push(piece)
             }
         }
         // A query that only excludes is meant as text, such as "-12".

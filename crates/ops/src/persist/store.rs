@@ -165,9 +165,10 @@ async fn apply(writer: &dyn Writer, commands: &[Command], may_retry: bool) -> Re
     // The first attempt does not look for new messages. A conflict means that one exists, so later attempts do.
     let mut assume_new = may_retry;
     let attempt = || {
-        let keys = match std::mem::take(&mut assume_new) {
-            true => keys_if_new(commands),
-            false => keys(commands),
+        let keys = if std::mem::take(&mut assume_new) {
+            keys_if_new(commands)
+        } else {
+            keys(commands)
         };
         async move { writer.apply(&keys, planner).await }
     };

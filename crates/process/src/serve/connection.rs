@@ -152,9 +152,10 @@ impl Connection {
     /// Whether the client has not sent a request in time.
     pub(super) fn has_timed_out(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
         let state = self.state.lock();
-        let timeout = match state.receives_request {
-            true => header_timeout,
-            false => idle_timeout,
+        let timeout = if state.receives_request {
+            header_timeout
+        } else {
+            idle_timeout
         };
         state.requests + state.streams == 0 && state.last_change.elapsed() >= timeout
     }

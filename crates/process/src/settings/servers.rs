@@ -119,9 +119,10 @@ impl ServerSettings {
                 _ => (tls, port),
             };
             let url = complete_url(url, scheme, port);
-            let checked = match url.is_empty() {
-                true => Err(format!("is not set; it or {variable}_FILE is required")),
-                false => check_url(&url, tls, server, trust.plaintext),
+            let checked = if url.is_empty() {
+                Err(format!("is not set; it or {variable}_FILE is required"))
+            } else {
+                check_url(&url, tls, server, trust.plaintext)
             };
             if let Err(text) = checked {
                 let example = format!("{tls}://user:password@host:port");

@@ -93,9 +93,10 @@ fn simulate(environment: &Environment<'_>, seconds: i64) -> Recording {
         let arrived = (environment.arrival)(second) * noise.about_one();
         starting.retain(|ready| *ready > second);
         starting.truncate(usize::try_from(replicas).unwrap());
-        let ready = match (environment.are_unready)(second) {
-            true => 0,
-            false => replicas - i32::try_from(starting.len()).unwrap(),
+        let ready = if (environment.are_unready)(second) {
+            0
+        } else {
+            replicas - i32::try_from(starting.len()).unwrap()
         };
         queue += arrived;
         published += arrived;

@@ -121,9 +121,10 @@ impl DirtyKeys {
         if let Some(index) = waiting.delivered.iter().position(|one| *one == since) {
             waiting.delivered.swap_remove(index);
         }
-        match requeued.is_empty() {
-            true => waiting.report(),
-            false => self.put(waiting, requeued, since),
+        if requeued.is_empty() {
+            waiting.report()
+        } else {
+            self.put(waiting, requeued, since)
         }
     }
 }
