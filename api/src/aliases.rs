@@ -1,5 +1,5 @@
-//! Paths and responses of the systems that this one replaces. The OpenAPI document has only the canonical form of each
-//! operation; docs/api.md lists the aliases.
+//! Paths and responses of the systems that this one replaces. The OpenAPI document has only the
+//! canonical form of each operation; docs/api.md lists the aliases.
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -9,7 +9,8 @@ use axum::routing::{MethodRouter, get};
 use http::StatusCode;
 use serde::Deserialize;
 
-/// The path and the methods of a route under `/apps`. `None` unless `path` is under `/applications`.
+/// The path and the methods of a route under `/apps`. `None` unless `path` is under
+/// `/applications`.
 pub(crate) fn under_apps<S: Clone + Send + Sync + 'static>(
     path: &str,
     methods: &MethodRouter<S>,
@@ -24,7 +25,8 @@ pub(crate) fn under_apps<S: Clone + Send + Sync + 'static>(
     Some((alias, methods.clone().layer(repeat)))
 }
 
-/// Repeats the `number` of a created object as `field`. The JSON is extended as text, so that numbers in metadata keep their digits.
+/// Repeats the `number` of a created object as `field`. The JSON is extended as text, so that
+/// numbers in metadata keep their digits.
 async fn repeat_number(response: Response, field: &str) -> Response {
     #[derive(Deserialize)]
     struct Created {
@@ -42,7 +44,8 @@ async fn repeat_number(response: Response, field: &str) -> Response {
     Response::from_parts(head, Body::from(extended))
 }
 
-/// Redirects from where the earlier systems have their documentation. They are relative, so that they also work behind a prefix.
+/// Redirects from where the earlier systems have their documentation. They are relative, so that
+/// they also work behind a prefix.
 pub(crate) fn api_docs() -> Router {
     let to = |target| get(async move || Redirect::to(target));
     Router::new()

@@ -19,8 +19,8 @@ const MAX_CREDENTIALS: usize = 10_000;
 /// Beyond the limit a credential is refused without looking it up, so that guessing costs the
 /// client more than the server.
 ///
-/// Credentials that were valid before are still looked up, because many clients can share an address. Loopback
-/// addresses have no limit: they belong to a local proxy or to tests.
+/// Credentials that were valid before are still looked up, because many clients can share an
+/// address. Loopback addresses have no limit: they belong to a local proxy or to tests.
 #[derive(Default)]
 pub(crate) struct AuthFailures {
     state: Mutex<State>,
@@ -36,7 +36,8 @@ struct State {
 }
 
 impl AuthFailures {
-    /// Returns the result of `authentication`, or `RateLimited` if the address has sent too many wrong credentials.
+    /// Returns the result of `authentication`, or `RateLimited` if the address has sent too many
+    /// wrong credentials.
     pub(crate) async fn limit<T>(
         &self,
         client: IpAddr,

@@ -6,8 +6,9 @@ use std::sync::Once;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
-/// The address of the client. Behind `trusted` proxies, this is the `X-Forwarded-For` entry that the
-/// outermost of these proxies added. Entries before it are ignored, because the client can forge them.
+/// The address of the client. Behind `trusted` proxies, this is the `X-Forwarded-For` entry that
+/// the outermost of these proxies added. Entries before it are ignored, because the client can
+/// forge them.
 pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: u8) -> IpAddr {
     if trusted == 0 {
         return peer;
@@ -17,7 +18,8 @@ pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: u8) -> 
         .iter()
         .map(|value| value.to_str().unwrap_or_default());
     let mut entries = values.flat_map(|value| value.split(',')).map(str::trim);
-    // Fewer entries than proxies: the request bypassed a proxy, so it counts for the peer's address.
+    // Fewer entries than proxies: the request bypassed a proxy, so it counts for the peer's
+    // address.
     let Some(entry) = entries.nth_back(usize::from(trusted) - 1) else {
         return peer;
     };

@@ -13,8 +13,9 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// Timeout for publishing a command. When it expires, the response is `outcome-unknown` with the number and id.
-/// It is shorter than the timeout of the request, because that response could not contain them.
+/// Timeout for publishing a command. When it expires, the response is `outcome-unknown` with the
+/// number and id. It is shorter than the timeout of the request, because that response could not
+/// contain them.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(14);
 
 /// The verdict of a rate limit, with its name.

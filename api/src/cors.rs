@@ -31,7 +31,8 @@ pub(crate) fn layer(origins: &[String]) -> Option<CorsLayer> {
             Method::PATCH,
             Method::DELETE,
         ])
-        // Tracing libraries add headers that the page does not know of, such as `baggage` and `tracestate`.
+        // Tracing libraries add headers that the page does not know of, such as `baggage` and
+        // `tracestate`.
         .allow_headers(AllowHeaders::mirror_request())
         .expose_headers(
             response_headers

@@ -1,7 +1,8 @@
 //! Error responses: RFC 9457 problem details, and the only mapping of errors to HTTP statuses.
 //!
 //! A handler returns an `HttpProblem` inside a response without a body. The middleware knows the
-//! request id and renders the body. An `HttpProblem` never contains the error text of a backend; that text is only logged.
+//! request id and renders the body. An `HttpProblem` never contains the error text of a backend;
+//! that text is only logged.
 
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -14,10 +15,12 @@ use wire::{FieldError, Problem, ProblemType};
 /// The field name used for errors that concern the whole body.
 pub(crate) const WHOLE_BODY: &str = "(body)";
 
-/// The most invalid fields that a response lists. Otherwise a short request could cause a long response.
+/// The most invalid fields that a response lists. Otherwise a short request could cause a long
+/// response.
 const MAX_ERRORS: usize = 20;
 
-/// Fails if there are errors or unknown names. `kind` says what the known names are, and `fix` what to do with an unknown one.
+/// Fails if there are errors or unknown names. `kind` says what the known names are, and `fix` what
+/// to do with an unknown one.
 pub(crate) fn refuse_invalid<'a>(
     mut errors: Vec<FieldError>,
     unknown: impl Iterator<Item = &'a String>,
@@ -77,8 +80,8 @@ impl HttpProblem {
         self
     }
 
-    /// Objects that do not exist and objects of other tenants get the same response, so that a client cannot
-    /// distinguish them.
+    /// Objects that do not exist and objects of other tenants get the same response, so that a
+    /// client cannot distinguish them.
     pub(crate) fn not_found() -> Self {
         Self::new(
             ProblemType::NotFound,

@@ -1,5 +1,6 @@
-//! Protects a server without keys from web pages of others. Only this machine can reach such a server, but so can every page
-//! that is open in a browser on it. Forms of other pages are also refused with keys.
+//! Protects a server without keys from web pages of others. Only this machine can reach such a
+//! server, but so can every page that is open in a browser on it. Forms of other pages are also
+//! refused with keys.
 
 use crate::error::HttpProblem;
 use crate::request::media_type::MediaType;
@@ -31,8 +32,9 @@ pub(crate) fn refuse_foreign_pages(
     Ok(())
 }
 
-/// Browsers let every page send a form, or a POST without a body, without a CORS preflight. So these requests must come from
-/// the server's own origin or from a listed one. Another port of this machine is another origin.
+/// Browsers let every page send a form, or a POST without a body, without a CORS preflight. So
+/// these requests must come from the server's own origin or from a listed one. Another port of this
+/// machine is another origin.
 pub(crate) fn refuse_foreign_forms(
     cors_origins: &[String],
     method: &Method,
@@ -59,7 +61,8 @@ pub(crate) fn refuse_foreign_forms(
 }
 
 fn is_own_origin(origin: &str, uri: &Uri, headers: &HeaderMap) -> bool {
-    // Pages cannot set this header. Unlike `Host`, proxies do not replace it, and it also compares the scheme.
+    // Pages cannot set this header. Unlike `Host`, proxies do not replace it, and it also compares
+    // the scheme.
     if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";
     }
@@ -78,10 +81,11 @@ fn is_own_origin(origin: &str, uri: &Uri, headers: &HeaderMap) -> bool {
     })
 }
 
-/// Prevents DNS rebinding: a page could reach the server through a domain name that resolves to loopback, and then also read
-/// the responses. The browser sends that name as `Host`.
+/// Prevents DNS rebinding: a page could reach the server through a domain name that resolves to
+/// loopback, and then also read the responses. The browser sends that name as `Host`.
 fn has_local_host(uri: &Uri, headers: &HeaderMap) -> bool {
-    // HTTP/2 sends the host name in the URI. A request without a host name does not come from a browser.
+    // HTTP/2 sends the host name in the URI. A request without a host name does not come from a
+    // browser.
     let from_uri = uri.authority().map(|name| name.as_str().as_bytes());
     let from_headers = headers.get_all(header::HOST).iter();
     let mut names = from_uri
@@ -90,8 +94,8 @@ fn has_local_host(uri: &Uri, headers: &HeaderMap) -> bool {
     names.all(is_loopback_name)
 }
 
-/// A page of another website cannot read responses, but browsers send some requests of such pages without asking the server
-/// first.
+/// A page of another website cannot read responses, but browsers send some requests of such pages
+/// without asking the server first.
 fn has_accepted_origin(headers: &HeaderMap, cors_origins: &[String]) -> bool {
     let mut origins = headers.get_all(header::ORIGIN).iter();
     origins.all(|origin| {

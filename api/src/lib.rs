@@ -1,8 +1,9 @@
 //! The HTTP API of ChatSystem on top of `ops`.
 //!
-//! A request passes through `middleware` (context, rate limits, deadline), the extractors in `request`,
-//! a handler in `routes` (call `Ops`, build the response), and back through `middleware` (problem details, headers,
-//! access log). This crate contains no business rules and does not depend on drivers of databases or brokers.
+//! A request passes through `middleware` (context, rate limits, deadline), the extractors in
+//! `request`, a handler in `routes` (call `Ops`, build the response), and back through `middleware`
+//! (problem details, headers, access log). This crate contains no business rules and does not
+//! depend on drivers of databases or brokers.
 
 mod aliases;
 mod auth_failures;

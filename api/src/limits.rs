@@ -1,8 +1,9 @@
-//! Counts requests against the rate limits, and writes the headers that say how many requests are left
-//! (<https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/>).
+//! Counts requests against the rate limits, and writes the headers that say how many requests are
+//! left (<https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/>).
 //!
-//! A request counts first against the limits of its client address. It counts against those of its application, or of the user
-//! who sent it, only after authentication, so that a client cannot use up the limit of another application or user.
+//! A request counts first against the limits of its client address. It counts against those of its
+//! application, or of the user who sent it, only after authentication, so that a client cannot use
+//! up the limit of another application or user.
 
 use crate::auth_failures::refuse_unless_allowed;
 use crate::context::{NamedVerdict, RequestContext};

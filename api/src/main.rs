@@ -1,8 +1,8 @@
-//! `chat-api`: the HTTP API on MySQL, Redis, RabbitMQ and Elasticsearch. Any number of replicas can serve one
-//! system.
+//! `chat-api`: the HTTP API on MySQL, Redis, RabbitMQ and Elasticsearch. Any number of replicas can
+//! serve one system.
 //!
-//! It can be started before its servers: it listens immediately, becomes ready once the servers it needs
-//! respond, and recovers by itself when a server was unavailable.
+//! It can be started before its servers: it listens immediately, becomes ready once the servers it
+//! needs respond, and recovers by itself when a server was unavailable.
 //!
 //! Exit codes: 0 success, 1 failure, 2 invalid command line or setting.
 
@@ -16,16 +16,19 @@ use process::{AdminServer, ServeLimits, bind, shutdown};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// For many small objects in several threads, mimalloc uses less memory and time than the system allocator.
+/// For many small objects in several threads, mimalloc uses less memory and time than the system
+/// allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// How long shutdown may take after the stop signal.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
-/// Enough for concurrent reads. If Redis hands out the numbers, accepting commands rarely needs more.
+/// Enough for concurrent reads. If Redis hands out the numbers, accepting commands rarely needs
+/// more.
 const DATABASE_CONNECTIONS: u32 = 16;
 
-/// The HTTP API of a chat on MySQL, Redis, RabbitMQ and Elasticsearch. Its documentation is at /docs.
+/// The HTTP API of a chat on MySQL, Redis, RabbitMQ and Elasticsearch. Its documentation is at
+/// /docs.
 #[derive(Parser)]
 #[command(name = "chat-api")]
 struct Arguments {

@@ -1,7 +1,8 @@
-//! The middleware of every route: context, load shedding, rate limits, timeout, panics, response headers, access
-//! log, metrics and traces.
+//! The middleware of every route: context, load shedding, rate limits, timeout, panics, response
+//! headers, access log, metrics and traces.
 //!
-//! This is one middleware instead of a stack of layers, so that the order of the steps is easy to read.
+//! This is one middleware instead of a stack of layers, so that the order of the steps is easy to
+//! read.
 
 use crate::client_address::client_address;
 use crate::context::{NamedVerdict, REQUEST_TIMEOUT, RequestContext};
@@ -72,7 +73,8 @@ pub(crate) async fn handle(
     response
 }
 
-/// Logs and counts a request and ends its span when it is dropped. Without a response, that is when its connection ends.
+/// Logs and counts a request and ends its span when it is dropped. Without a response, that is when
+/// its connection ends.
 struct Access {
     context: Arc<RequestContext>,
     route: Arc<str>,
@@ -104,7 +106,8 @@ impl Drop for Access {
     }
 }
 
-/// Runs the handler, unless a limit is exceeded, and turns a timeout or a panic into an error response.
+/// Runs the handler, unless a limit is exceeded, and turns a timeout or a panic into an error
+/// response.
 async fn run_handler(
     api: &ApiState,
     context: &RequestContext,
@@ -118,7 +121,8 @@ async fn run_handler(
     let permit = api.acquire_permit()?;
     context.record(|record| record.permit = Some(permit));
     limits::count(api, context, RateLimitKey::Client(context.client)).await?;
-    // A cancelled handler leaves no command half accepted, because `Ops` accepts each command in its own task.
+    // A cancelled handler leaves no command half accepted, because `Ops` accepts each command in
+    // its own task.
     let handler = AssertUnwindSafe(next.run(request)).catch_unwind();
     match tokio::time::timeout(REQUEST_TIMEOUT, handler).await {
         Ok(Ok(response)) => Ok(response),
@@ -159,8 +163,8 @@ fn refuse_large_head(uri: &Uri, headers: &HeaderMap) -> Result<(), HttpProblem> 
     ))
 }
 
-/// Renders problem details, also for error responses of libraries that have only a status, and adds the
-/// headers that every response has.
+/// Renders problem details, also for error responses of libraries that have only a status, and adds
+/// the headers that every response has.
 fn complete_response(
     mut response: Response,
     context: &RequestContext,

@@ -90,8 +90,8 @@ fn complete_components(components: &mut Value) {
     components["headers"] = operation::response_headers();
 }
 
-/// Merges each `allOf` into one object schema. utoipa describes a flattened field as `allOf`, which does not
-/// work with closed schemas: each part would refuse the fields of the other parts.
+/// Merges each `allOf` into one object schema. utoipa describes a flattened field as `allOf`, which
+/// does not work with closed schemas: each part would refuse the fields of the other parts.
 fn flatten(schemas: &mut Map<String, Value>) {
     let before = schemas.clone();
     for schema in schemas.values_mut() {

@@ -1,5 +1,6 @@
-//! Translates between the paths of the router and those that clients see: they may have extra slashes, and a proxy may
-//! publish the API under a prefix, which it passes on or removes from requests.
+//! Translates between the paths of the router and those that clients see: they may have extra
+//! slashes, and a proxy may publish the API under a prefix, which it passes on or removes from
+//! requests.
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -16,8 +17,8 @@ const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix
 #[derive(Clone)]
 struct OwnPrefix(Arc<str>);
 
-/// Removes `CHAT_PATH_PREFIX` from the path. Paths without it are served as well: health checks and clients that do not
-/// use the proxy send them.
+/// Removes `CHAT_PATH_PREFIX` from the path. Paths without it are served as well: health checks and
+/// clients that do not use the proxy send them.
 pub(crate) async fn remove_own_prefix(
     State(prefix): State<Arc<str>>,
     mut request: Request,
@@ -39,7 +40,8 @@ pub(crate) async fn remove_own_prefix(
     next.run(request).await
 }
 
-/// The rest of the path after the prefix. `None` if it does not start with the segments of the prefix.
+/// The rest of the path after the prefix. `None` if it does not start with the segments of the
+/// prefix.
 fn path_below<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
     let rest = path.strip_prefix(prefix)?;
     // With the prefix `/api`, the path `/api/v1/applications` has no prefix.
@@ -47,8 +49,9 @@ fn path_below<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
     ((rest.is_empty() || rest.starts_with('/')) && !splits_base_path).then_some(rest)
 }
 
-/// Removes a slash at the end of the path, and all but one at its start. They appear when a client joins a base URL and a
-/// path. Other empty segments stay, because they can be a missing token or number.
+/// Removes a slash at the end of the path, and all but one at its start. They appear when a client
+/// joins a base URL and a path. Other empty segments stay, because they can be a missing token or
+/// number.
 pub(crate) fn remove_extra_slashes(mut request: Request) -> Request {
     let path = request.uri().path();
     // The files of Swagger UI are relative to `/docs/`.
@@ -75,14 +78,16 @@ fn set_path(request: &mut Request, path: String) {
     }
 }
 
-/// All that was removed from the start of the path that the client sent: by proxies, and then by `remove_own_prefix`.
+/// All that was removed from the start of the path that the client sent: by proxies, and then by
+/// `remove_own_prefix`.
 pub(crate) fn removed_prefix(request: &Request, trusted_proxies: u8) -> String {
     let own = request.extensions().get::<OwnPrefix>();
     forwarded_prefix(request.headers(), trusted_proxies) + own.map_or("", |own| &own.0)
 }
 
-/// The prefix that proxies have removed from the path, such as `/chat`. Empty if there is none, or no trusted proxy. If several
-/// proxies have removed one, the first prefix is that of the outermost.
+/// The prefix that proxies have removed from the path, such as `/chat`. Empty if there is none, or
+/// no trusted proxy. If several proxies have removed one, the first prefix is that of the
+/// outermost.
 fn forwarded_prefix(headers: &HeaderMap, trusted_proxies: u8) -> String {
     if trusted_proxies == 0 {
         return String::new();

@@ -17,7 +17,8 @@ pub(crate) mod query;
 use crate::error::HttpProblem;
 use http::HeaderMap;
 
-/// Fails if the request has this header. If it were ignored, the client would rely on an effect that it does not have.
+/// Fails if the request has this header. If it were ignored, the client would rely on an effect
+/// that it does not have.
 fn refuse_header(
     headers: &HeaderMap,
     name: &str,

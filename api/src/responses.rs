@@ -1,4 +1,5 @@
-//! The responses that several routes have in common: lists, and what is accepted but not stored yet.
+//! The responses that several routes have in common: lists, and what is accepted but not stored
+//! yet.
 
 use crate::description::{Describe, RouteDescription};
 use crate::request::query::encode;
@@ -22,8 +23,8 @@ fn accepted(status: StatusCode, location: &str, accepted: model::Accepted) -> Re
     response
 }
 
-/// The response to a create or edit of the object at `location`: `result`, which shows the object, if the client waited
-/// until the command was applied; otherwise `status` and what was accepted.
+/// The response to a create or edit of the object at `location`: `result`, which shows the object,
+/// if the client waited until the command was applied; otherwise `status` and what was accepted.
 pub(crate) fn result_or_accepted(
     result: Option<Response>,
     status: StatusCode,

@@ -81,7 +81,8 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
         .fallback_service(from_fn_with_state(prefix, paths::remove_own_prefix).layer(router))
 }
 
-/// Shows the OpenAPI document. Behind a prefix, programs and Swagger UI learn from it where the API is.
+/// Shows the OpenAPI document. Behind a prefix, programs and Swagger UI learn from it where the API
+/// is.
 async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> Json<Value> {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi::document);
     let mut shown = DOCUMENT.clone();
@@ -92,8 +93,8 @@ async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> Js
     Json(shown)
 }
 
-/// Makes the redirect from `/docs` to `/docs/` relative, so that it is also right behind a prefix that the proxy does not
-/// tell.
+/// Makes the redirect from `/docs` to `/docs/` relative, so that it is also right behind a prefix
+/// that the proxy does not tell.
 async fn redirect_relatively(mut response: Response) -> Response {
     if let Some(location) = response.headers_mut().get_mut(header::LOCATION) {
         *location = HeaderValue::from_static("docs/");

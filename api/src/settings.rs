@@ -20,7 +20,8 @@ pub struct ApiSettings {
     pub max_streams: u32,
     /// Internal networks that webhooks may reach.
     pub webhook_networks: Vec<Network>,
-    /// Whether `/` is a web page on which people use the chat. The programs have different defaults.
+    /// Whether `/` is a web page on which people use the chat. The programs have different
+    /// defaults.
     pub page: bool,
 }
 

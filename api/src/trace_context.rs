@@ -1,4 +1,5 @@
-//! The request id and the trace context (W3C) of a request: those that the client sent, or new ones.
+//! The request id and the trace context (W3C) of a request: those that the client sent, or new
+//! ones.
 
 use http::{HeaderMap, HeaderName};
 

@@ -1,7 +1,7 @@
 //! The command line of `chatctl`: commands, flags, their environment variables and their help.
 //!
-//! Values are parsed here as far as that is possible without a server. Limits of texts are checked only by
-//! the server, so that they are defined in one place.
+//! Values are parsed here as far as that is possible without a server. Limits of texts are checked
+//! only by the server, so that they are defined in one place.
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::PathBuf;
@@ -66,7 +66,8 @@ pub(crate) struct Settings {
     /// File with the key; overrides --key.
     #[arg(long, global = true, env = "CHATCTL_KEY_FILE", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,
-    /// How long to retry while the server is down or busy [default: 3; import, export, tail, watch: 30]
+    /// How long to retry while the server is down or busy [default: 3; import, export, tail, watch:
+    /// 30]
     #[arg(long, global = true, env = "CHATCTL_RETRY_FOR", value_name = "SECONDS")]
     pub(crate) retry_for: Option<u64>,
     /// Print the server's JSON, one document per line.
@@ -428,9 +429,9 @@ pub(crate) struct TailArguments {
 pub(crate) struct ImportArguments {
     /// The file or folder to read; `-` is standard input.
     pub(crate) file: String,
-    /// Id of this import: rerunning it with the same id adds nothing twice. Give files that begin with
-    /// the same line different ids, otherwise lines of one can count as already imported from the other
-    /// [default: derived from the content, usually the first line]
+    /// Id of this import: rerunning it with the same id adds nothing twice. Give files that begin
+    /// with the same line different ids, otherwise lines of one can count as already imported from
+    /// the other [default: derived from the content, usually the first line]
     #[arg(long, value_name = "ID")]
     pub(crate) import_id: Option<String>,
     /// Number of chats to import in parallel.

@@ -1,8 +1,8 @@
 //! The HTTP client. It retries a request if that is safe and may succeed.
 //!
-//! It is safe to retry reads, requests that set a final state (PUT, DELETE), and requests with an idempotency
-//! key. A retry may succeed after a lost connection, a timeout, 408, 429, 502, 503, 504, and after 409 while
-//! a request with the same key is in flight.
+//! It is safe to retry reads, requests that set a final state (PUT, DELETE), and requests with an
+//! idempotency key. A retry may succeed after a lost connection, a timeout, 408, 429, 502, 503,
+//! 504, and after 409 while a request with the same key is in flight.
 
 mod calls;
 mod retry;
@@ -42,8 +42,9 @@ pub(crate) struct Request {
 pub(crate) struct Response<T> {
     status: StatusCode,
     pub(crate) body: T,
-    /// Whether the server replayed its response to an earlier request with the same idempotency key. Always
-    /// false after a retry, because the earlier request may then have been the first attempt of this one.
+    /// Whether the server replayed its response to an earlier request with the same idempotency
+    /// key. Always false after a retry, because the earlier request may then have been the first
+    /// attempt of this one.
     pub(crate) replayed: bool,
 }
 
@@ -205,7 +206,8 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     Some(Duration::from_secs(seconds))
 }
 
-/// The base URL of all routes: the given URL, with `/api/v1` appended unless it already ends with it.
+/// The base URL of all routes: the given URL, with `/api/v1` appended unless it already ends with
+/// it.
 fn api_url(url: &str) -> Result<Url> {
     // A URL can contain a password, even if it cannot be parsed.
     let shown = url.rsplit_once('@').map_or(url, |(_, host)| host);

@@ -58,8 +58,8 @@ impl Error {
     }
 }
 
-/// Problem details from the server. They are displayed as sentences: what is wrong, in which field, and how
-/// to fix it.
+/// Problem details from the server. They are displayed as sentences: what is wrong, in which field,
+/// and how to fix it.
 #[derive(Debug)]
 pub(crate) struct Refusal(pub(crate) Box<Problem>);
 
@@ -74,8 +74,9 @@ impl Refusal {
         !errors.is_empty() && errors.iter().all(|error| error.field == field)
     }
 
-    /// Whether the content of the request is the cause, so that other requests can still succeed. False if the
-    /// cause is the server, the connection, the credentials, a rate limit or the quota.
+    /// Whether the content of the request is the cause, so that other requests can still succeed.
+    /// False if the cause is the server, the connection, the credentials, a rate limit or the
+    /// quota.
     pub(crate) fn is_caused_by_content(&self) -> bool {
         let other_causes = [
             ProblemType::Unauthenticated,

@@ -1,7 +1,8 @@
-//! The parts of `chatctl import`: reading the formats, parsing lines, idempotency keys, new message numbers, the order of
-//! requests, and writing a message.
+//! The parts of `chatctl import`: reading the formats, parsing lines, idempotency keys, new message
+//! numbers, the order of requests, and writing a message.
 //!
-//! `commands/import.rs` connects them to the server. The format is explained in `chatctl import --help`.
+//! `commands/import.rs` connects them to the server. The format is explained in
+//! `chatctl import --help`.
 
 mod archive;
 mod convert;

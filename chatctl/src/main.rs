@@ -1,7 +1,7 @@
 //! `chatctl`, the command line client of ChatSystem. It uses only the HTTP API.
 //!
-//! `main` creates a client and an output from the arguments, passes both to one command, and turns the result
-//! into an exit code: 0 done, 1 refused or failed, 2 wrong usage.
+//! `main` creates a client and an output from the arguments, passes both to one command, and turns
+//! the result into an exit code: 0 done, 1 refused or failed, 2 wrong usage.
 
 mod args;
 mod client;

@@ -62,8 +62,8 @@ impl Output {
         self.json
     }
 
-    /// Prints a note for people, unless the output is JSON. It goes to standard error, so that pipes do not receive
-    /// it.
+    /// Prints a note for people, unless the output is JSON. It goes to standard error, so that
+    /// pipes do not receive it.
     pub(crate) fn print_note(&self, text: &str) {
         if !self.json {
             eprintln!("{text}");

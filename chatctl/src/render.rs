@@ -41,8 +41,8 @@ impl Painter {
     }
 }
 
-/// Makes untrusted text safe for a terminal: control characters, and those that change the direction of the
-/// text after them, are written as `\u{..}`. Line feeds and tabs stay.
+/// Makes untrusted text safe for a terminal: control characters, and those that change the
+/// direction of the text after them, are written as `\u{..}`. Line feeds and tabs stay.
 pub(crate) fn escape(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
@@ -288,7 +288,8 @@ struct Span {
     matched: bool,
 }
 
-/// Turns an excerpt with `<em>` and HTML entities into plain text, split where a match starts or ends.
+/// Turns an excerpt with `<em>` and HTML entities into plain text, split where a match starts or
+/// ends.
 fn spans(highlight: &str) -> Vec<Span> {
     let mut spans = Vec::new();
     let mut rest = highlight;
@@ -308,8 +309,8 @@ fn spans(highlight: &str) -> Vec<Span> {
     spans
 }
 
-/// Decodes the entities of the five characters that HTML escapes. It does so in one pass, so `&amp;lt;`
-/// becomes `&lt;`.
+/// Decodes the entities of the five characters that HTML escapes. It does so in one pass, so
+/// `&amp;lt;` becomes `&lt;`.
 fn unescape(html: &str) -> String {
     const ENTITIES: [(&str, char); 7] = [
         ("&lt;", '<'),

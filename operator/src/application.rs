@@ -1,8 +1,10 @@
-//! Reconciles one ChatApplication, from top to bottom: observe, build, apply, status. The operator creates the application
-//! in its ChatSystem, through the HTTP API, and writes the token and a key into a Secret.
+//! Reconciles one ChatApplication, from top to bottom: observe, build, apply, status. The operator
+//! creates the application in its ChatSystem, through the HTTP API, and writes the token and a key
+//! into a Secret.
 //!
-//! A reconcile can be interrupted anywhere and repeated by another process, because the application follows from the namespace
-//! and the name of the resource (`identity`). A key that never reached the Secret is revoked when another one needs its place.
+//! A reconcile can be interrupted anywhere and repeated by another process, because the application
+//! follows from the namespace and the name of the resource (`identity`). A key that never reached
+//! the Secret is revoked when another one needs its place.
 
 mod access;
 mod chat_api;
@@ -68,7 +70,8 @@ impl Context {
         Ok(failure.is_none())
     }
 
-    /// Creates what is missing, sets the quota, and replaces the key if this is requested or the key is not valid.
+    /// Creates what is missing, sets the quota, and replaces the key if this is requested or the
+    /// key is not valid.
     async fn apply(&self, resource: &mut ChatApplication) -> Result<(), StepError> {
         self.write_finalizer(resource, needs_finalizer(resource))
             .await?;
@@ -90,8 +93,9 @@ impl Context {
             .await
     }
 
-    /// Whether this is a valid key of the resource's application, and the application has the specified quota. True while the API
-    /// does not answer, because a key stays valid while the API restarts or hibernates.
+    /// Whether this is a valid key of the resource's application, and the application has the
+    /// specified quota. True while the API does not answer, because a key stays valid while the API
+    /// restarts or hibernates.
     async fn is_current(
         &self,
         resource: &ChatApplication,
@@ -108,8 +112,8 @@ impl Context {
         Ok(quota.is_err() || quota.is_ok_and(|quota| quota == Some(resource.spec.quota)))
     }
 
-    /// Finds or creates the application, and sets its quota. Returns the key in the Secret if that is valid and is not to be
-    /// replaced, otherwise a new key.
+    /// Finds or creates the application, and sets its quota. Returns the key in the Secret if that
+    /// is valid and is not to be replaced, otherwise a new key.
     async fn apply_application(
         &self,
         resource: &mut ChatApplication,
@@ -137,7 +141,8 @@ impl Context {
             return Ok(kept);
         }
 
-        // If the API server refuses the Secret, each attempt would otherwise add a key and revoke another one.
+        // If the API server refuses the Secret, each attempt would otherwise add a key and revoke
+        // another one.
         let placeholder = Credentials {
             token: token.clone(),
             key: "dry-run".to_owned(),
@@ -153,7 +158,8 @@ impl Context {
         Ok(Credentials { token, key })
     }
 
-    /// Deletes the application if `deletionPolicy` is `Delete`. Then removes the finalizer, so that the resource is deleted.
+    /// Deletes the application if `deletionPolicy` is `Delete`. Then removes the finalizer, so that
+    /// the resource is deleted.
     async fn delete(&self, resource: &mut ChatApplication) -> Result<(), StepError> {
         if write::has_finalizer(resource) && needs_finalizer(resource) {
             match self.delete_application(resource).await {
@@ -220,8 +226,8 @@ fn needs_finalizer(resource: &ChatApplication) -> bool {
     resource.spec.deletion_policy == DeletionPolicy::Delete && known_identity(resource).is_some()
 }
 
-/// Adds a key. `current` stays valid, so that clients can change from one to the other. An application can have two keys, so
-/// the one that `current` has replaced is revoked.
+/// Adds a key. `current` stays valid, so that clients can change from one to the other. An
+/// application can have two keys, so the one that `current` has replaced is revoked.
 async fn add_key(
     api: &ChatApi,
     token: &str,

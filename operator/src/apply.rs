@@ -1,5 +1,5 @@
-//! Applies the child objects of a system in a fixed order, by server-side apply. Only children that differ are
-//! written. `replicas` writes the number of pods.
+//! Applies the child objects of a system in a fixed order, by server-side apply. Only children that
+//! differ are written. `replicas` writes the number of pods.
 
 mod child;
 mod preview;
@@ -27,7 +27,8 @@ use kube::{Client, ResourceExt};
 use serde::Serialize;
 use std::collections::{BTreeSet, HashMap};
 
-/// Applies the children of one system. Contains their current state and the access to the API server.
+/// Applies the children of one system. Contains their current state and the access to the API
+/// server.
 pub struct Applier<'a> {
     pub client: &'a Client,
     pub namespace: &'a str,
@@ -41,7 +42,8 @@ pub struct Applier<'a> {
     pub installed_kinds: &'a BTreeSet<Kind>,
     /// Whether no pods are to run. Then no migration is started.
     pub is_hibernating: bool,
-    /// Whether the Deployments stay as they are, because the system is hibernating or others are rolling out (`slots`).
+    /// Whether the Deployments stay as they are, because the system is hibernating or others are
+    /// rolling out (`slots`).
     pub holds_deployments: bool,
     /// The results of earlier applies by this process.
     pub last_applies: &'a mut HashMap<ChildId, LastApply>,
@@ -52,7 +54,8 @@ pub struct Applier<'a> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApplyProgress {
     pub migration: Migration,
-    /// The template of a Deployment has just been changed, or still waits for the migration or for the workers.
+    /// The template of a Deployment has just been changed, or still waits for the migration or for
+    /// the workers.
     pub is_rolling_out: bool,
     /// Kinds that the specification needs and that are not installed in the cluster.
     pub missing_kinds: BTreeSet<Kind>,
@@ -71,8 +74,8 @@ pub struct ApplyError {
 }
 
 impl ApplyError {
-    /// Whether the API server answered with status 500. The cause may be temporary or lasting, such as a webhook whose
-    /// server was removed.
+    /// Whether the API server answered with status 500. The cause may be temporary or lasting, such
+    /// as a webhook whose server was removed.
     pub fn is_server_error(&self) -> bool {
         matches!(&self.error, kube::Error::Api(status) if status.code == SERVER_ERROR)
     }
@@ -111,8 +114,8 @@ impl ApplyError {
 }
 
 impl Applier<'_> {
-    /// Applies all objects that can be applied now. Objects that have to wait for the migration or a rollout are
-    /// left to a later call.
+    /// Applies all objects that can be applied now. Objects that have to wait for the migration or
+    /// a rollout are left to a later call.
     pub async fn apply(mut self, objects: &Objects) -> Result<ApplyProgress, ApplyError> {
         let Objects {
             service_accounts,
@@ -129,8 +132,8 @@ impl Applier<'_> {
             pod_monitor,
         } = objects;
         let mut missing_kinds = BTreeSet::new();
-        // Pods cannot be created without their ServiceAccount and do not start without their settings. The
-        // NetworkPolicies must exist before the first connection.
+        // Pods cannot be created without their ServiceAccount and do not start without their
+        // settings. The NetworkPolicies must exist before the first connection.
         self.apply_all(service_accounts).await?;
         self.apply_object(config_map).await?;
         self.apply_all(network_policies).await?;
@@ -143,9 +146,10 @@ impl Applier<'_> {
         } else {
             self.apply_migration(migration).await?
         };
-        // Once any migration has succeeded, a missing API Deployment is created even if the current migration has not,
-        // so that a failed migration cannot keep the API down. Before, the database may belong to another system. A Job that
-        // runs again with other Secrets no longer shows its success, but there are CronJobs only after one.
+        // Once any migration has succeeded, a missing API Deployment is created even if the current
+        // migration has not, so that a failed migration cannot keep the API down. Before, the
+        // database may belong to another system. A Job that runs again with other Secrets no longer
+        // shows its success, but there are CronJobs only after one.
         let has_migrated = self.children.iter().any(|(child, state)| {
             let is_complete = matches!(&state.facts, Facts::Job(JobFacts::Complete { .. }));
             is_complete || child.kind == Kind::CronJob
@@ -185,8 +189,8 @@ impl Applier<'_> {
 
     /// Applies the Deployments. Returns whether a template was changed or still waits.
     ///
-    /// Workers understand the commands of their own version of the API and of the previous one, so a new version is rolled out
-    /// to them first. Other changes of the API do not wait for workers.
+    /// Workers understand the commands of their own version of the API and of the previous one, so
+    /// a new version is rolled out to them first. Other changes of the API do not wait for workers.
     async fn apply_deployments(&mut self, deployments: &Deployments) -> Result<bool, ApplyError> {
         let Deployments { workers, api } = deployments;
         let (mut are_unchanged, mut are_available) = (true, true);
@@ -204,8 +208,8 @@ impl Applier<'_> {
         Ok(!are_unchanged)
     }
 
-    /// Applies the migration Job, which everything after it waits for. The Job is never changed: if it has to
-    /// run again, it is deleted and created again.
+    /// Applies the migration Job, which everything after it waits for. The Job is never changed: if
+    /// it has to run again, it is deleted and created again.
     async fn apply_migration(&mut self, job: &Job) -> Result<Migration, ApplyError> {
         let desired = DesiredChild::new(job);
         let name = migration::current_job(self.children, job);
@@ -230,8 +234,9 @@ impl Applier<'_> {
         })
     }
 
-    /// Applies the Ingress. Kubernetes sets the default IngressClass only when an Ingress is created, so an
-    /// Ingress whose class was removed from the specification is deleted and created again.
+    /// Applies the Ingress. Kubernetes sets the default IngressClass only when an Ingress is
+    /// created, so an Ingress whose class was removed from the specification is deleted and created
+    /// again.
     async fn apply_ingress(&mut self, ingress: &Ingress) -> Result<(), ApplyError> {
         let desired = DesiredChild::new(ingress);
         let class = ingress

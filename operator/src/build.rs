@@ -1,8 +1,8 @@
 //! Builds the child objects of a system in their desired state. `apply` writes them to the cluster.
 //!
-//! There is one function for each object and one field for each kind. The Deployments do not contain
-//! `replicas`: server-side apply would reset the number if it were applied once and omitted later. Replicas are
-//! only written through the `scale` subresource.
+//! There is one function for each object and one field for each kind. The Deployments do not
+//! contain `replicas`: server-side apply would reset the number if it were applied once and omitted
+//! later. Replicas are only written through the `scale` subresource.
 
 mod autoscaler;
 mod config_map;
@@ -45,8 +45,8 @@ pub struct Objects {
     pub service_accounts: Vec<ServiceAccount>,
     pub config_map: ConfigMap,
     pub network_policies: Vec<NetworkPolicy>,
-    /// Its name contains a checksum of its specification: a change creates a new Job and never modifies an
-    /// existing one.
+    /// Its name contains a checksum of its specification: a change creates a new Job and never
+    /// modifies an existing one.
     pub migration: Job,
     pub deployments: Deployments,
     pub disruption_budgets: Vec<PodDisruptionBudget>,

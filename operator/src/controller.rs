@@ -1,19 +1,24 @@
-//! Decides when systems are reconciled: soon after a change, every five seconds to scale the workers, and at least once a
-//! minute completely. `application::controller` does this for applications.
+//! Decides when systems are reconciled: soon after a change, every five seconds to scale the
+//! workers, and at least once a minute completely. `application::controller` does this for
+//! applications.
 //!
-//! `kube::runtime::Controller::owns` is not used: it would reconcile a system after every change of its children, even an
-//! irrelevant one, and would not keep their state. The watches of `Children` trigger reconciles instead.
+//! `kube::runtime::Controller::owns` is not used: it would reconcile a system after every change of
+//! its children, even an irrelevant one, and would not keep their state. The watches of `Children`
+//! trigger reconciles instead.
 //!
 //! # Two operators at the same time
 //!
-//! The operator has one replica, and the old one stops before the new one starts (`Recreate`). Two can still overlap, for
-//! example after a forced deletion of the pod. Leader election is not needed, because this does no harm:
+//! The operator has one replica, and the old one stops before the new one starts (`Recreate`). Two
+//! can still overlap, for example after a forced deletion of the pod. Leader election is not
+//! needed, because this does no harm:
 //!
-//! - Children are written by server-side apply with one field manager, so writing the same document twice changes nothing.
-//!   If the other operator wrote an outdated one, `build::APPLIED_HASH` differs, and the next complete reconcile corrects it.
+//! - Children are written by server-side apply with one field manager, so writing the same document
+//!   twice changes nothing. If the other operator wrote an outdated one, `build::APPLIED_HASH`
+//!   differs, and the next complete reconcile corrects it.
 //! - A child is only deleted with the uid and the resourceVersion that were just read.
-//! - The number of pods and the status are replaced with the resourceVersion that was read, so one of two concurrent writes
-//!   fails and is decided again. A role may be scaled twice within the cooldown, but never beyond what its queues need.
+//! - The number of pods and the status are replaced with the resourceVersion that was read, so one
+//!   of two concurrent writes fails and is decided again. A role may be scaled twice within the
+//!   cooldown, but never beyond what its queues need.
 //! - An Event can appear twice.
 
 use crate::application;
@@ -39,8 +44,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// The maximum time between two complete reconciles. Changed Secrets are only noticed this way, because the operator may
-/// read Secrets by name, but not watch them.
+/// The maximum time between two complete reconciles. Changed Secrets are only noticed this way,
+/// because the operator may read Secrets by name, but not watch them.
 const RESYNC: Duration = Duration::from_secs(60);
 /// The shortest and the longest time between two attempts after failures.
 const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -82,8 +87,9 @@ impl StartupCheck {
     }
 }
 
-/// Creates a controller for the systems and applications of one namespace, or of all if `namespace` is `None`. The future
-/// runs it: after `stop` is cancelled, it waits for the running reconciles and ends.
+/// Creates a controller for the systems and applications of one namespace, or of all if `namespace`
+/// is `None`. The future runs it: after `stop` is cancelled, it waits for the running reconciles
+/// and ends.
 pub fn start(
     client: &Client,
     operator_namespace: &str,
@@ -143,14 +149,16 @@ impl Controller {
         }
     }
 
-    /// Reconciles a system, completely if something has changed or if this is due. Returns the time until the next reconcile.
+    /// Reconciles a system, completely if something has changed or if this is due. Returns the time
+    /// until the next reconcile.
     async fn reconcile_system(&self, resource: &ChatSystem) -> Duration {
         let (namespace, name) = (
             resource.namespace().unwrap_or_default(),
             resource.name_any(),
         );
         let reference = ObjectRef::new(&name).within(&namespace);
-        // The state is not in the map meanwhile. That is fine, because a system has only one reconcile at a time.
+        // The state is not in the map meanwhile. That is fine, because a system has only one
+        // reconcile at a time.
         let mut system = self.systems.lock().remove(&reference).unwrap_or_default();
         if system.uid != resource.uid() {
             // The system was deleted and created again.

@@ -1,9 +1,9 @@
-//! The resource `ChatSystem`: its specification with defaults and bounds, and its status. `application` contains the other
-//! resource, `ChatApplication`.
+//! The resource `ChatSystem`: its specification with defaults and bounds, and its status.
+//! `application` contains the other resource, `ChatApplication`.
 //!
-//! The schemas in `crds/chatsystem.yaml` are generated from here. With them, the API server checks bounds,
-//! patterns and CEL rules. `validate` checks what the schema cannot, such as references to Secrets. Within `v1alpha1`,
-//! only optional fields are added, and no default changes.
+//! The schemas in `crds/chatsystem.yaml` are generated from here. With them, the API server checks
+//! bounds, patterns and CEL rules. `validate` checks what the schema cannot, such as references to
+//! Secrets. Within `v1alpha1`, only optional fields are added, and no default changes.
 
 #![expect(
     unreachable_pub,

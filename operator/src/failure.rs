@@ -1,7 +1,7 @@
 //! Why a system or an application does not work, as its conditions report it.
 
-/// The reason if the database has lost its tables after a migration. The operator does not create them again by itself, because
-/// an empty chat would hide the loss.
+/// The reason if the database has lost its tables after a migration. The operator does not create
+/// them again by itself, because an empty chat would hide the loss.
 pub const SCHEMA_MISSING: &str = "SchemaMissing";
 /// The reason if another version has migrated the database, and this one cannot use it.
 pub const SCHEMA_TOO_NEW: &str = "SchemaTooNew";

@@ -1,7 +1,8 @@
-//! The gauges of each system. They are stored as plain numbers and formatted when Prometheus requests them.
+//! The gauges of each system. They are stored as plain numbers and formatted when Prometheus
+//! requests them.
 //!
-//! Gauges of the `prometheus` crate would each store name, help and labels, thirty times as much as is stored
-//! here. The gauges of a deleted system are removed. A value that is unknown is absent.
+//! Gauges of the `prometheus` crate would each store name, help and labels, thirty times as much as
+//! is stored here. The gauges of a deleted system are removed. A value that is unknown is absent.
 
 use crate::crd::Role;
 use crate::names::Component;
@@ -83,7 +84,8 @@ fn condition_value(conditions: &[Condition], type_: &str) -> Option<i8> {
     let condition = conditions
         .iter()
         .find(|condition| condition.type_ == type_)?;
-    // The system was paused before anything was created, or is hibernating. That is intended and must not cause an alert.
+    // The system was paused before anything was created, or is hibernating. That is intended and
+    // must not cause an alert.
     if matches!(type_, "Available" | "Ready")
         && matches!(condition.reason.as_str(), "Paused" | "Hibernating")
     {
@@ -229,8 +231,8 @@ struct Text<'a> {
 }
 
 impl Text<'_> {
-    /// Writes one line for each system and each value of `label`, except where the gauge is unknown. If `label` is
-    /// empty, the gauge has no such label.
+    /// Writes one line for each system and each value of `label`, except where the gauge is
+    /// unknown. If `label` is empty, the gauge has no such label.
     fn gauge<const VALUES: usize, N: std::fmt::Display>(
         &mut self,
         name: &str,

@@ -25,8 +25,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Kinds that are not installed in every cluster. Their objects are listed, because a watch of a missing kind
-    /// would fail forever.
+    /// Kinds that are not installed in every cluster. Their objects are listed, because a watch of
+    /// a missing kind would fail forever.
     pub const OPTIONAL: [Self; 2] = [Self::HTTPRoute, Self::PodMonitor];
 
     /// The value of `kind` in a document.

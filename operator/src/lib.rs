@@ -1,4 +1,5 @@
-//! Turns a `ChatSystem` resource into a running chat on Kubernetes, and a `ChatApplication` into an application in it.
+//! Turns a `ChatSystem` resource into a running chat on Kubernetes, and a `ChatApplication` into an
+//! application in it.
 //!
 //! `reconcile` does this for one system, with one file for each step. The steps call the modules
 //! `observe`, `validate`, `build`, `apply`, `scaling` and `status`. The modules that decide

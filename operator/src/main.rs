@@ -1,5 +1,5 @@
-//! `chat-operator`: manages ChatSystems and ChatApplications, prints their definitions, and prints what it would create
-//! or change for a ChatSystem.
+//! `chat-operator`: manages ChatSystems and ChatApplications, prints their definitions, and prints
+//! what it would create or change for a ChatSystem.
 //!
 //! Exit codes: 0 success, 1 failure, 2 invalid command line.
 

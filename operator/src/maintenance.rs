@@ -1,5 +1,5 @@
-//! Decides whether a new version has to wait for the maintenance window. Other changes do not wait: until the window begins,
-//! the operator applies them to the running version.
+//! Decides whether a new version has to wait for the maintenance window. Other changes do not wait:
+//! until the window begins, the operator applies them to the running version.
 
 use crate::crd::ImageDigests;
 use crate::names::Component;
@@ -10,7 +10,8 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
-/// The system with the images that are running, if its new version has to wait. `migration` is the Job of the new version.
+/// The system with the images that are running, if its new version has to wait. `migration` is the
+/// Job of the new version.
 ///
 /// An upgrade that has begun also goes on after the window, because the tables may have changed.
 pub fn running_version(

@@ -1,4 +1,5 @@
-//! Reads and writes YAML: prints the resource definitions and objects, and parses ChatSystem resources.
+//! Reads and writes YAML: prints the resource definitions and objects, and parses ChatSystem
+//! resources.
 
 use crate::crd::{ChatApplication, ChatSystem};
 use anyhow::{Context, Result, bail};
@@ -26,8 +27,8 @@ pub fn document(object: &impl Serialize) -> String {
     serde_saphyr::to_string(&value).expect("every JSON value has a YAML form")
 }
 
-/// Parses every `ChatSystem` in the file with this path, or in the standard input if the path is `-`. Fails if it contains no
-/// `ChatSystem`.
+/// Parses every `ChatSystem` in the file with this path, or in the standard input if the path is
+/// `-`. Fails if it contains no `ChatSystem`.
 pub fn read_file(path: &str) -> Result<Vec<ChatSystem>> {
     let text = match path {
         "-" => std::io::read_to_string(std::io::stdin()).context("cannot read standard input")?,

@@ -50,7 +50,8 @@ declare_metrics!(
 
 static REGISTRY: LazyLock<Registry> = LazyLock::new(|| declare::registry(&[register]));
 
-/// Records a complete reconcile. The others are not recorded: they are so frequent that they would hide it.
+/// Records a complete reconcile. The others are not recorded: they are so frequent that they would
+/// hide it.
 pub fn record_reconcile(outcome: Outcome, seconds: f64) {
     RECONCILES.with_label_values(&[outcome]).inc();
     DURATION.observe(seconds);

@@ -1,5 +1,5 @@
-//! Reads the current state: Secrets, children, what pods report about their servers, and the queue lengths. Nothing
-//! here writes or decides.
+//! Reads the current state: Secrets, children, what pods report about their servers, and the queue
+//! lengths. Nothing here writes or decides.
 
 pub mod api_pod;
 pub mod child_state;
@@ -40,8 +40,9 @@ pub struct SecretContents {
     pub management_api: Option<ManagementApi>,
 }
 
-/// Reads every Secret and ConfigMap that the resource refers to by its name. The operator neither lists nor watches
-/// them. Only pods need them, so a hibernating system does without those that the operator may not read.
+/// Reads every Secret and ConfigMap that the resource refers to by its name. The operator neither
+/// lists nor watches them. Only pods need them, so a hibernating system does without those that the
+/// operator may not read.
 pub async fn read_secrets(
     client: &Client,
     resource: &ChatSystem,
@@ -50,7 +51,8 @@ pub async fn read_secrets(
     let namespace = resource.namespace().unwrap_or_default();
     let secrets: Api<Secret> = Api::namespaced(client.clone(), &namespace);
     let mut found = BTreeMap::new();
-    // The requests are sequential, because many reconciles run concurrently and each request needs a connection.
+    // The requests are sequential, because many reconciles run concurrently and each request needs
+    // a connection.
     let mut names = secret_names(&complete_spec(resource));
     names.extend(source_names(&resource.spec, SourceKind::Secret));
     for name in names {
@@ -86,8 +88,8 @@ pub async fn read_secrets(
     })
 }
 
-/// The checksums include the uid of the Secret. Otherwise, people who can read pods but not Secrets could use the
-/// annotations of the pods to check whether they have guessed a password.
+/// The checksums include the uid of the Secret. Otherwise, people who can read pods but not Secrets
+/// could use the annotations of the pods to check whether they have guessed a password.
 fn secret_facts(secret: &Secret) -> SecretFacts {
     let uid = secret.uid();
     let data = || secret.data.iter().flatten();
@@ -116,9 +118,9 @@ fn config_map_checksums(config_map: &ConfigMap) -> BTreeMap<String, String> {
     texts.chain(files).collect()
 }
 
-/// The access to RabbitMQ's management API. Apart from the admin key, which ChatApplications need, these are the only values of
-/// Secrets that the operator uses: the address of the management API, the certificate authority, and the broker's address, for
-/// its virtual host.
+/// The access to RabbitMQ's management API. Apart from the admin key, which ChatApplications need,
+/// these are the only values of Secrets that the operator uses: the address of the management API,
+/// the certificate authority, and the broker's address, for its virtual host.
 fn management_api(
     spec: &ChatSystemSpec,
     secrets: &BTreeMap<String, Secret>,
@@ -169,7 +171,8 @@ where
     }
 }
 
-/// When to send the next request to a server of a system: every few seconds, and less often after failures.
+/// When to send the next request to a server of a system: every few seconds, and less often after
+/// failures.
 #[derive(Default)]
 struct RequestTimer {
     /// The number of consecutive failures.

@@ -1,4 +1,5 @@
-//! `chat-operator preview`: prints what this operator would change for the ChatSystems of a cluster, without changing it.
+//! `chat-operator preview`: prints what this operator would change for the ChatSystems of a
+//! cluster, without changing it.
 
 use crate::apply;
 use crate::clock::now;

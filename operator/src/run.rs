@@ -1,4 +1,5 @@
-//! `chat-operator run`: reads the settings, runs a controller for each watched namespace, and shuts down in order.
+//! `chat-operator run`: reads the settings, runs a controller for each watched namespace, and shuts
+//! down in order.
 
 use crate::apply::slots::RolloutSlots;
 use crate::controller::{self, StartupCheck};
@@ -12,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tower::timeout::TimeoutLayer;
 
-/// The timeout of requests to the API server. The API server itself aborts requests after a minute. If it
-/// dies during a request, the connection may stay open, and without a timeout the operator would wait
-/// forever.
+/// The timeout of requests to the API server. The API server itself aborts requests after a minute.
+/// If it dies during a request, the connection may stay open, and without a timeout the operator
+/// would wait forever.
 pub const API_SERVER_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long running reconciles may take to finish at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);

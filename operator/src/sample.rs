@@ -1,8 +1,8 @@
-//! Parses the list of queues from RabbitMQ's management API, as far as scaling and status need it. The requests
-//! are made in `observe::queues`.
+//! Parses the list of queues from RabbitMQ's management API, as far as scaling and status need it.
+//! The requests are made in `observe::queues`.
 //!
-//! A missing number is unknown, never 0: after the broker was killed, numbers are missing for about ten seconds.
-//! If the metrics of one queue are unknown, those of its whole role are.
+//! A missing number is unknown, never 0: after the broker was killed, numbers are missing for about
+//! ten seconds. If the metrics of one queue are unknown, those of its whole role are.
 
 use crate::crd::Role;
 use crate::scaling::{Counters, QueueMetrics, Rates};
@@ -16,8 +16,8 @@ use std::time::Duration;
 pub const PERIOD: Duration = Duration::from_secs(5);
 /// The columns to request from `/api/queues/{vhost}`, to keep the response small.
 pub const COLUMNS: &str = "name,state,messages_ready,messages_unacknowledged,message_bytes,message_stats.publish,message_stats.ack";
-/// A message contains all commands that the API has accepted at the same time, so the backlog is estimated from the size of
-/// the queue. This is the size of a command with some ten words of text.
+/// A message contains all commands that the API has accepted at the same time, so the backlog is
+/// estimated from the size of the queue. This is the size of a command with some ten words of text.
 const BYTES_PER_COMMAND: u64 = 500;
 
 /// The time until the next request after this many consecutive failures.
@@ -60,11 +60,12 @@ impl RoleMetrics {
     }
 }
 
-/// Shows for how long the workers of a role have acknowledged nothing although messages are waiting. RabbitMQ does not
-/// report when the oldest message of a quorum queue arrived.
+/// Shows for how long the workers of a role have acknowledged nothing although messages are
+/// waiting. RabbitMQ does not report when the oldest message of a quorum queue arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// When the queues were last empty or became shorter, or the number of acknowledgements last changed.
+    /// When the queues were last empty or became shorter, or the number of acknowledgements last
+    /// changed.
     last: Timestamp,
     metrics: RoleMetrics,
 }
@@ -217,8 +218,8 @@ fn listed_queue<'a>(
     Ok((ready.saturating_add(unacked), queue))
 }
 
-/// The input of `scaling::decide` for a role. `previous` is the sample before `sample`, and `last_known` is the
-/// time of the last sample with valid metrics of the role.
+/// The input of `scaling::decide` for a role. `previous` is the sample before `sample`, and
+/// `last_known` is the time of the last sample with valid metrics of the role.
 pub fn queue_metrics(
     role: Role,
     sample: Option<&Sample>,
@@ -230,7 +231,8 @@ pub fn queue_metrics(
         None => QueueMetrics::Unavailable { since: last_known },
         Some(metrics) => {
             let previous = role_metrics(previous);
-            // The counters count messages. An empty queue does not show how many commands they have.
+            // The counters count messages. An empty queue does not show how many commands they
+            // have.
             let commands_per_message = metrics
                 .commands_per_message()
                 .or_else(|| previous?.commands_per_message())

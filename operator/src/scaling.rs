@@ -1,12 +1,14 @@
-//! Decides how many workers a role should have: a pure function of the queue metrics, the scaling history and the
-//! time.
+//! Decides how many workers a role should have: a pure function of the queue metrics, the scaling
+//! history and the time.
 //!
-//! The number stays the same while the queue metrics are unavailable. It grows fast, and shrinks slowly and only
-//! as far as the remaining workers can handle the arrival rate. Scaling by the backlog alone would flap: enough
-//! workers make the backlog disappear, so they would be removed, and the backlog would return.
+//! The number stays the same while the queue metrics are unavailable. It grows fast, and shrinks
+//! slowly and only as far as the remaining workers can handle the arrival rate. Scaling by the
+//! backlog alone would flap: enough workers make the backlog disappear, so they would be removed,
+//! and the backlog would return.
 //!
-//! The history is stored in the status of the resource, so a new operator continues where the old one ended.
-//! `sample` reads the queue metrics, and `apply::replicas` writes the number of replicas.
+//! The history is stored in the status of the resource, so a new operator continues where the old
+//! one ended. `sample` reads the queue metrics, and `apply::replicas` writes the number of
+//! replicas.
 
 mod rates;
 
@@ -16,8 +18,8 @@ use crate::crd::QueueScaling;
 use k8s_openapi::jiff::Timestamp;
 use strum::IntoStaticStr;
 
-/// The minimum time between a change and the next scale-up. The queue metrics are up to 8 s old, so they do not
-/// show the effect of a change earlier.
+/// The minimum time between a change and the next scale-up. The queue metrics are up to 8 s old, so
+/// they do not show the effect of a change earlier.
 const COOLING_SECONDS: i64 = 15;
 /// After this time without queue metrics, a role with no workers gets one.
 const UNAVAILABLE_SECONDS: i64 = 60;
@@ -33,8 +35,8 @@ pub enum QueueMetrics {
     Available {
         /// Ready and unacknowledged commands of all queues of the role, estimated.
         backlog: u64,
-        /// Calculated from this sample and the previous one. `None` if there was no previous one, or if the
-        /// broker has reset its counters.
+        /// Calculated from this sample and the previous one. `None` if there was no previous one,
+        /// or if the broker has reset its counters.
         rates: Option<Rates>,
     },
 }
@@ -48,8 +50,8 @@ pub struct PodCounts {
     pub ready: i32,
 }
 
-/// What a decision needs to know about earlier ones. The default means that nothing is known; the role then counts
-/// as just scaled.
+/// What a decision needs to know about earlier ones. The default means that nothing is known; the
+/// role then counts as just scaled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScalingHistory {
     pub last_scale: Option<Timestamp>,
@@ -86,7 +88,8 @@ pub struct ScalingDecision {
 /// Why a role has its current number of workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 pub enum ScalingReason {
-    /// The queue metrics are unavailable. The number stays, but a role without workers gets one after a minute.
+    /// The queue metrics are unavailable. The number stays, but a role without workers gets one
+    /// after a minute.
     MetricsUnavailable,
     /// The number was outside the bounds of the specification.
     BoundsChanged,
@@ -115,8 +118,8 @@ impl ScalingReason {
     }
 }
 
-/// Decides how many workers the role should have from now on. The bounds apply even while the queue metrics are
-/// unavailable, because a user who changes them expects that.
+/// Decides how many workers the role should have from now on. The bounds apply even while the queue
+/// metrics are unavailable, because a user who changes them expects that.
 pub fn decide(
     policy: &QueueScaling,
     metrics: QueueMetrics,
@@ -168,8 +171,8 @@ fn choose(
     now: Timestamp,
 ) -> Choice {
     let replicas = pods.replicas;
-    // `clamp` panics if the maximum is below the minimum. The API server refuses such bounds, but an older
-    // resource definition may have accepted them.
+    // `clamp` panics if the maximum is below the minimum. The API server refuses such bounds, but
+    // an older resource definition may have accepted them.
     let bounds = (
         policy.min_replicas,
         policy.max_replicas.max(policy.min_replicas),
@@ -204,7 +207,8 @@ fn choose(
     }
 }
 
-/// How many commands may wait for each replica. With a target delay, these are as many as a replica processes in this time.
+/// How many commands may wait for each replica. With a target delay, these are as many as a replica
+/// processes in this time.
 fn backlog_per_replica(policy: &QueueScaling, ack_rate: Option<AckRate>) -> u64 {
     let in_target_delay = policy
         .target_delay_seconds
@@ -276,8 +280,8 @@ fn is_cooldown_over(history: &ScalingHistory, now: Timestamp) -> bool {
     waited >= COOLING_SECONDS
 }
 
-/// How many replicas the arrival rate needs if each of them is 80 % busy; 0 if the rate of one replica is
-/// unknown. `None` if the arrival rate is unknown.
+/// How many replicas the arrival rate needs if each of them is 80 % busy; 0 if the rate of one
+/// replica is unknown. `None` if the arrival rate is unknown.
 fn replicas_for_arrivals(rates: Option<Rates>, ack_rate: Option<AckRate>) -> Option<i32> {
     let Some(ack_rate) = ack_rate else {
         return Some(0);
@@ -286,9 +290,9 @@ fn replicas_for_arrivals(rates: Option<Rates>, ack_rate: Option<AckRate>) -> Opt
     Some(truncate(needed))
 }
 
-/// The highest measured rate of one ready replica, including this sample. Right after a change nothing is
-/// measured: the queue metrics still belong to the previous number of replicas, and after scaling down one replica
-/// would seem faster than it is.
+/// The highest measured rate of one ready replica, including this sample. Right after a change
+/// nothing is measured: the queue metrics still belong to the previous number of replicas, and
+/// after scaling down one replica would seem faster than it is.
 fn best_ack_rate(
     policy: &QueueScaling,
     backlog: u64,

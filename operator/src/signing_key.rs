@@ -1,7 +1,9 @@
-//! The key that signs the tokens of users. If the specification names no Secret with it, the operator creates one.
+//! The key that signs the tokens of users. If the specification names no Secret with it, the
+//! operator creates one.
 //!
-//! That Secret is not a child like the others: a new key would make all tokens invalid. So it is never written again, and it has
-//! no owner: like the data, it stays when the ChatSystem is deleted, and the next one with this name uses it.
+//! That Secret is not a child like the others: a new key would make all tokens invalid. So it is
+//! never written again, and it has no owner: like the data, it stays when the ChatSystem is
+//! deleted, and the next one with this name uses it.
 
 use crate::build::{common_metadata, system_labels};
 use crate::crd::{ChatSystem, SecretKey};

@@ -1,7 +1,8 @@
-//! Computes the status of a system from an `Observation`. It is written if `is_significant_change` says so.
+//! Computes the status of a system from an `Observation`. It is written if `is_significant_change`
+//! says so.
 //!
-//! `observedGeneration` always names the specification that the status describes. Fields whose values are unknown
-//! at the moment keep the values of the previous status.
+//! `observedGeneration` always names the specification that the status describes. Fields whose
+//! values are unknown at the moment keep the values of the previous status.
 
 mod changes;
 mod conditions;
@@ -63,12 +64,13 @@ pub struct RoleWorkers {
     pub decision: ScalingDecision,
     /// From the latest sample. Absent if the queue metrics are unavailable.
     pub backlog: Option<u64>,
-    /// For how long messages have been waiting without any being acknowledged. Only for the metrics.
+    /// For how long messages have been waiting without any being acknowledged. Only for the
+    /// metrics.
     pub stalled_seconds: Option<i64>,
 }
 
-/// Computes the new status. `before` provides the values that are unknown now, and the times of the conditions
-/// that did not change.
+/// Computes the new status. `before` provides the values that are unknown now, and the times of the
+/// conditions that did not change.
 pub fn compute(
     resource: &ChatSystem,
     before: &ChatSystemStatus,
@@ -128,7 +130,8 @@ fn worker_status(workers: &RoleWorkers) -> WorkerStatus {
     }
 }
 
-/// Restores the scaling history of a role from the status. A pair of fields of which one is missing is ignored.
+/// Restores the scaling history of a role from the status. A pair of fields of which one is missing
+/// is ignored.
 pub fn scaling_history(status: &ChatSystemStatus, role: Role) -> ScalingHistory {
     let Some(workers) = status.workers.iter().find(|workers| workers.role == role) else {
         return ScalingHistory::default();
@@ -189,8 +192,8 @@ pub fn external_url(resource: &ChatSystem) -> Option<String> {
             let ingress = exposure.ingress.as_ref();
             ingress.is_some_and(|ingress| ingress.tls_secret_name.is_some())
         }
-        // The listener of the Gateway decides, which the operator may not read. Most listeners without TLS are named
-        // `http`, or `web` by Traefik.
+        // The listener of the Gateway decides, which the operator may not read. Most listeners
+        // without TLS are named `http`, or `web` by Traefik.
         ExposureType::HTTPRoute => {
             let mut gateways = exposure
                 .http_route

@@ -1,9 +1,10 @@
-//! Validates a resource against its Secrets and the rules that concern several fields. Returns a `System` that
-//! can be built, or the list of invalid fields.
+//! Validates a resource against its Secrets and the rules that concern several fields. Returns a
+//! `System` that can be built, or the list of invalid fields.
 //!
-//! The API server has already refused resources that violate the schema. This module checks what the schema
-//! cannot: fields that contradict each other, and Secrets. It repeats the checks that later code relies on,
-//! because `chat-operator render` reads resources that no API server has checked.
+//! The API server has already refused resources that violate the schema. This module checks what
+//! the schema cannot: fields that contradict each other, and Secrets. It repeats the checks that
+//! later code relies on, because `chat-operator render` reads resources that no API server has
+//! checked.
 
 mod environment;
 mod secrets;
@@ -25,7 +26,8 @@ use strum::IntoStaticStr;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Observed {
     pub secrets: Secrets,
-    /// The ConfigMaps that pods read, by name: their keys, each with a checksum. They are read together with the Secrets.
+    /// The ConfigMaps that pods read, by name: their keys, each with a checksum. They are read
+    /// together with the Secrets.
     pub config_maps: BTreeMap<String, BTreeMap<String, String>>,
     /// The namespace of the operator. NetworkPolicies let it reach the port for probes and metrics.
     pub operator_namespace: String,
@@ -41,7 +43,8 @@ pub struct System {
     pub spec: ChatSystemSpec,
     /// What the references to Secrets refer to. Empty if the Secrets were not read.
     pub secret_values: BTreeMap<SecretKey, SecretValue>,
-    /// For each component with a Deployment, the checksums of what it reads from further Secrets and ConfigMaps.
+    /// For each component with a Deployment, the checksums of what it reads from further Secrets
+    /// and ConfigMaps.
     pub source_checksums: BTreeMap<Component, Vec<BTreeMap<String, String>>>,
     pub operator_namespace: String,
 }
@@ -76,7 +79,8 @@ pub struct InvalidFields(pub Vec<InvalidField>);
 #[error("{field}: {message}")]
 pub struct InvalidField {
     pub reason: Reason,
-    /// The path of the field, like in `kubectl explain` but with list indices: `spec.api.env[2].name`.
+    /// The path of the field, like in `kubectl explain` but with list indices:
+    /// `spec.api.env[2].name`.
     pub field: String,
     /// What is wrong, and what to do.
     pub message: String,
@@ -96,7 +100,8 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Whether an object or one of its keys is missing. Such objects are often created later than the ChatSystem.
+    /// Whether an object or one of its keys is missing. Such objects are often created later than
+    /// the ChatSystem.
     pub fn is_missing_object(self) -> bool {
         !matches!(self, Self::InvalidSpec | Self::AddressInvalid)
     }
@@ -119,7 +124,8 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
     invalid.extend(reserved_keys(spec));
     invalid.extend(reserved_volume(spec));
     invalid.extend(environment::invalid_settings(spec));
-    // Only pods need the Secrets. Without this exception, a missing one would keep the pods running.
+    // Only pods need the Secrets. Without this exception, a missing one would keep the pods
+    // running.
     if !spec.is_hibernating() {
         invalid.extend(secrets::invalid_references(&references, &observed.secrets));
         invalid.extend(sources::missing_sources(

@@ -18,10 +18,12 @@ use std::time::Duration;
 
 /// Changes of a resource within this time are handled by one reconcile.
 pub(crate) const DEBOUNCE: Duration = Duration::from_millis(100);
-/// The maximum number of concurrent reconciles. They mostly wait for the API server, RabbitMQ and pods.
+/// The maximum number of concurrent reconciles. They mostly wait for the API server, RabbitMQ and
+/// pods.
 pub(crate) const MAX_CONCURRENT: u16 = 50;
 
-/// Keeps the store of a kind up to date. Returns each object that is new or changed, except in its status.
+/// Keeps the store of a kind up to date. Returns each object that is new or changed, except in its
+/// status.
 pub(crate) fn watch<K>(
     client: &Client,
     namespace: Option<&str>,
@@ -71,7 +73,8 @@ pub(crate) async fn report_unreadable<K: Resource<DynamicType = ()>>(
     status_writer.publish_event(resource, event).await;
 }
 
-/// Changes with the specification, the labels and the annotations of a system, but not with its status.
+/// Changes with the specification, the labels and the annotations of a system, but not with its
+/// status.
 pub(crate) fn version<K: Resource>(system: &K) -> Option<u64> {
     predicates::generation
         .combine(predicates::labels)

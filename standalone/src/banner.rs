@@ -4,8 +4,9 @@ use process::settings::Auth;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-/// `api` and `admin` are the addresses that were actually bound, so port 0 is shown as the port that was
-/// chosen. `show_key` is the command that prints the admin key, if the key is in the data directory.
+/// `api` and `admin` are the addresses that were actually bound, so port 0 is shown as the port
+/// that was chosen. `show_key` is the command that prints the admin key, if the key is in the data
+/// directory.
 pub(crate) fn banner(
     api: SocketAddr,
     admin: SocketAddr,

@@ -1,5 +1,5 @@
-//! The shell command that prints the admin key in the data directory. The image has no shell, so there the command is one
-//! for the host.
+//! The shell command that prints the admin key in the data directory. The image has no shell, so
+//! there the command is one for the host.
 
 use std::path::Path;
 

@@ -1,5 +1,6 @@
-//! The keys in the data directory: one signs the tokens of users, the other is the admin key. Each is created by the first
-//! start that needs it and has none in its settings. `backup` does not copy them.
+//! The keys in the data directory: one signs the tokens of users, the other is the admin key. Each
+//! is created by the first start that needs it and has none in its settings. `backup` does not copy
+//! them.
 
 use anyhow::{Context, Result, bail};
 use model::clock;
@@ -24,7 +25,8 @@ pub(crate) fn admin_key(data_dir: &Path) -> Result<String> {
     read_or_create(&data_dir.join(ADMIN_KEY))
 }
 
-/// `chat-standalone admin-key`: returns the text to print. Takes no lock and creates nothing, because the chat may be running.
+/// `chat-standalone admin-key`: returns the text to print. Takes no lock and creates nothing,
+/// because the chat may be running.
 pub(crate) fn show_admin_key(settings: &Standalone) -> Result<String> {
     if matches!(settings.serving.auth()?, Auth::Keys { admin_keys } if !admin_keys.is_empty()) {
         bail!(

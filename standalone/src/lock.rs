@@ -1,5 +1,5 @@
-//! Ensures that only one process uses a data directory. The operating system releases the lock when the
-//! process ends, even if it is killed.
+//! Ensures that only one process uses a data directory. The operating system releases the lock when
+//! the process ends, even if it is killed.
 
 use anyhow::{Context, Result, bail};
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};

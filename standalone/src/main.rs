@@ -14,7 +14,8 @@ use process::settings::Standalone;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// For many small objects in several threads, mimalloc uses less memory and time than the system allocator.
+/// For many small objects in several threads, mimalloc uses less memory and time than the system
+/// allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

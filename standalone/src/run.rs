@@ -1,8 +1,8 @@
 //! `chat-standalone run`: starts all parts in order, and stops them in the opposite order.
 //!
-//! Shutdown accepts no new requests, finishes those in progress, then the queued commands, then the index,
-//! and returns unused numbers. All of this has a deadline. Missing it loses no messages, because every
-//! answered one is already stored; the unused numbers become gaps.
+//! Shutdown accepts no new requests, finishes those in progress, then the queued commands, then the
+//! index, and returns unused numbers. All of this has a deadline. Missing it loses no messages,
+//! because every answered one is already stored; the unused numbers become gaps.
 
 use crate::banner::banner;
 use crate::{key_command, keys, lock};

@@ -98,7 +98,8 @@ impl Application {
         Arc::new(chats.map(|chat| self.create_in(chat, text)).collect())
     }
 
-    /// Like `creates`, but each request has its own idempotency key, which starts with `key_prefix`.
+    /// Like `creates`, but each request has its own idempotency key, which starts with
+    /// `key_prefix`.
     #[cfg(feature = "stack")]
     pub(crate) fn keyed_creates(
         &self,

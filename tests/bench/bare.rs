@@ -1,7 +1,7 @@
 //! The first baseline: what axum does with the same requests when nothing is stored.
 //!
-//! `bench bare-handler` serves until it is killed. It parses the same JSON and answers 201 with the same
-//! body.
+//! `bench bare-handler` serves until it is killed. It parses the same JSON and answers 201 with the
+//! same body.
 
 use crate::application::MESSAGES;
 use crate::baseline;

@@ -11,7 +11,8 @@ pub(crate) async fn serve(router: axum::Router) -> Result<()> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     writeln!(std::io::stdout(), "{}", listener.local_addr()?)?;
     let listener = listener.tap_io(|stream| {
-        // An error is ignored: it does not occur on loopback, and would only make the baseline slower.
+        // An error is ignored: it does not occur on loopback, and would only make the baseline
+        // slower.
         stream.set_nodelay(true).ok();
     });
     Ok(axum::serve(listener, router).await?)

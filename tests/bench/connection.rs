@@ -23,7 +23,8 @@ impl Connection {
         })
     }
 
-    /// Sends a request and returns the body of the response. Fails unless the response has this status.
+    /// Sends a request and returns the body of the response. Fails unless the response has this
+    /// status.
     pub(crate) async fn request(&mut self, request: &[u8], status: u16) -> Result<&[u8]> {
         self.stream.write_all(request).await?;
         self.response.clear();
@@ -92,8 +93,8 @@ struct Head {
 }
 
 impl Head {
-    /// `None` while the head is incomplete. Fails on a response without `Content-Length`, unless its status is 204, which
-    /// never has a body.
+    /// `None` while the head is incomplete. Fails on a response without `Content-Length`, unless
+    /// its status is 204, which never has a body.
     fn parse(response: &[u8]) -> Result<Option<Self>> {
         let end = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
         let Some(end) = end.map(|end| end + 4) else {

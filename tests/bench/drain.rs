@@ -1,5 +1,5 @@
-//! How many rows per second the worker's `store` writes, without HTTP: batches of 500 creates, in this
-//! process. The baseline is plain inserts into the same tables.
+//! How many rows per second the worker's `store` writes, without HTTP: batches of 500 creates, in
+//! this process. The baseline is plain inserts into the same tables.
 
 use crate::Workload;
 use crate::messages::{create_message, message_key};

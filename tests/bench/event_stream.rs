@@ -1,5 +1,5 @@
-//! A user who follows the events of an application. Reads only what the measurements need, because it shares the machine with
-//! the measured server.
+//! A user who follows the events of an application. Reads only what the measurements need, because
+//! it shares the machine with the measured server.
 
 use crate::application::Application;
 use anyhow::{Result, ensure};
@@ -25,7 +25,8 @@ pub(crate) struct EventStream {
 }
 
 impl EventStream {
-    /// Returns once the stream has begun: after the event `last_id`, or with the next one if that is empty.
+    /// Returns once the stream has begun: after the event `last_id`, or with the next one if that
+    /// is empty.
     pub(crate) async fn open(
         application: &Application,
         user_token: &str,
@@ -57,8 +58,8 @@ impl EventStream {
         Ok(stream)
     }
 
-    /// The number with which the text of the next new message begins. `None` if the server ends the stream. Fails if events
-    /// are lost.
+    /// The number with which the text of the next new message begins. `None` if the server ends the
+    /// stream. Fails if events are lost.
     pub(crate) async fn next_message(&mut self) -> Result<Option<usize>> {
         while self.read_line().await? {
             ensure!(
@@ -110,7 +111,8 @@ pub(crate) struct EndedStream {
 }
 
 impl EndedStream {
-    /// Continues the stream at the time that the server has chosen. Returns it after the next message.
+    /// Continues the stream at the time that the server has chosen. Returns it after the next
+    /// message.
     pub(crate) async fn resume(&self, application: &Application) -> Result<EventStream> {
         sleep_until(self.returns_at.into()).await;
         let deadline = Instant::now() + REFUSED_TIMEOUT;

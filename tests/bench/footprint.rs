@@ -21,8 +21,8 @@ pub(crate) async fn round(dir: &Path, workload: &Workload, results: &mut Results
     Ok(())
 }
 
-/// Starts a chat on `data_dir`. Returns it with the milliseconds until it reported that it is ready, and
-/// until it had answered the first request.
+/// Starts a chat on `data_dir`. Returns it with the milliseconds until it reported that it is
+/// ready, and until it had answered the first request.
 pub(crate) async fn measure_start(data_dir: &Path) -> Result<(Server, f64, f64)> {
     let start = Instant::now();
     let milliseconds = || start.elapsed().as_secs_f64() * 1_000.0;

@@ -1,8 +1,9 @@
-//! Which latencies grow with the number of messages: sends the same requests in turns to a small and a
-//! large chat system, which run at the same time.
+//! Which latencies grow with the number of messages: sends the same requests in turns to a small
+//! and a large chat system, which run at the same time.
 //!
-//! Chat 1 has a thousand messages in both systems, for the search in a chat of constant size. The other
-//! messages are distributed evenly over the other chats, which get the lists, reads and inserts.
+//! Chat 1 has a thousand messages in both systems, for the search in a chat of constant size. The
+//! other messages are distributed evenly over the other chats, which get the lists, reads and
+//! inserts.
 
 use crate::Workload;
 use crate::application::Application;
@@ -21,8 +22,8 @@ use std::time::Instant;
 pub(crate) const CONSTANT_CHAT: u64 = 1;
 pub(crate) const CONSTANT_MESSAGES: u64 = 1_000;
 pub(crate) const GROWING_CHATS: u64 = 10;
-/// Messages that are created between two checks of the index, and how many rows may wait for the index
-/// then. The set of waiting rows overflows at 100,000.
+/// Messages that are created between two checks of the index, and how many rows may wait for the
+/// index then. The set of waiting rows overflows at 100,000.
 const BATCH: u64 = 20_000;
 const MAX_INDEX_LAG: f64 = 50_000.0;
 

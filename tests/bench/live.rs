@@ -1,7 +1,8 @@
-//! Events: the time from a create to its delivery, how many events per second reach their readers, and what 10,000 open
-//! streams need, also when all of them return after a restart.
+//! Events: the time from a create to its delivery, how many events per second reach their readers,
+//! and what 10,000 open streams need, also when all of them return after a restart.
 //!
-//! The readers are users with tokens, like those of the web page. Each must get every event, or the benchmark fails.
+//! The readers are users with tokens, like those of the web page. Each must get every event, or the
+//! benchmark fails.
 
 use crate::Workload;
 use crate::application::Application;
@@ -114,7 +115,8 @@ impl Delivery {
     async fn measure(self, application: Application, users: Vec<String>) -> Result<Measurement> {
         let mut text = TextGenerator::new(7);
         let messages = SECONDS * self.messages_per_s;
-        // Each text begins with the number of its request, by which the readers recognise the message.
+        // Each text begins with the number of its request, by which the readers recognise the
+        // message.
         let requests = (0..messages)
             .map(|number| application.create_with(CHAT, &format!("{number} {}", text.sentence())));
         let model = LoadModel::Open(self.messages_per_s as f64);
@@ -182,8 +184,8 @@ pub(crate) async fn read_to_end(streams: Vec<EventStream>) -> Result<Vec<EndedSt
     ended.context("the server has not ended every stream")?
 }
 
-/// Measures the time until all streams have continued, on a server that has just started, and got a message that they would
-/// have missed.
+/// Measures the time until all streams have continued, on a server that has just started, and got a
+/// message that they would have missed.
 pub(crate) async fn resume(
     application: &Application,
     ended: &[EndedStream],

@@ -1,7 +1,7 @@
 //! The load generator.
 //!
-//! It runs on its own thread and needs about a tenth of the processor time of the measured server. Rate and
-//! latency include only responses that arrive within the measured time.
+//! It runs on its own thread and needs about a tenth of the processor time of the measured server.
+//! Rate and latency include only responses that arrive within the measured time.
 
 use crate::connection::Connection;
 use crate::results::Results;

@@ -43,7 +43,8 @@ fn own_cpu_seconds() -> Result<f64> {
 /// User and system time, own and of children that were waited for (fields 14 to 17 of proc(5)).
 fn times(file: &str) -> Result<[f64; 4]> {
     let stat = read_to_string(file)?;
-    // The second field is the program's name, which may have spaces and ends with the last parenthesis.
+    // The second field is the program's name, which may have spaces and ends with the last
+    // parenthesis.
     let (_, fields) = stat.rsplit_once(')').context("no program name")?;
     let mut ticks = fields.split_whitespace().skip(11);
     let mut next = || {
@@ -96,7 +97,8 @@ impl OtherPrograms {
     }
 }
 
-/// Lets this process, and those that it starts from now on, open enough files for 10,000 connections.
+/// Lets this process, and those that it starts from now on, open enough files for 10,000
+/// connections.
 pub(crate) fn raise_file_limit() -> Result<()> {
     let process = std::process::id().to_string();
     let raised = Command::new("prlimit")

@@ -1,9 +1,9 @@
-//! `make bench`, and with the feature `stack` also `make bench-stack`: measures ChatSystem against baselines
-//! in the same run, and reports which targets are met.
+//! `make bench`, and with the feature `stack` also `make bench-stack`: measures ChatSystem against
+//! baselines in the same run, and reports which targets are met.
 //!
-//! It is not a test: it fails if something does not work, not if something is slow. Load generator and
-//! server share this machine; their data is below `target/bench` and is removed at the end. Rounds of
-//! ChatSystem and of the baselines alternate. Rate limits are off.
+//! It is not a test: it fails if something does not work, not if something is slow. Load generator
+//! and server share this machine; their data is below `target/bench` and is removed at the end.
+//! Rounds of ChatSystem and of the baselines alternate. Rate limits are off.
 
 mod accept;
 mod application;
@@ -137,7 +137,8 @@ async fn main() -> Result<()> {
     }
 }
 
-/// Fails on SIGINT or SIGTERM. It then drops `measuring`, which ends every process and removes the data.
+/// Fails on SIGINT or SIGTERM. It then drops `measuring`, which ends every process and removes the
+/// data.
 async fn unless_interrupted(measuring: impl Future<Output = Result<()>>) -> Result<()> {
     let stop = process::shutdown::on_signal()?;
     tokio::select! {

@@ -1,5 +1,6 @@
-//! The second baseline: inserts the same rows into the same tables of SQLite with the same durability, but
-//! without HTTP, without `Numbers`, and without checks whether a row already exists.
+//! The second baseline: inserts the same rows into the same tables of SQLite with the same
+//! durability, but without HTTP, without `Numbers`, and without checks whether a row already
+//! exists.
 //!
 //! It uses the chat's driver directly, with one prepared statement for 64 rows.
 

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 /// Names and values of environment variables.
 pub(crate) type Settings<'a> = &'a [(&'a str, &'a str)];
 
-/// The settings of `make run`: no rate limits, no keys, a log line for each request. They are listed here
-/// because the server does not inherit the environment of the benchmark.
+/// The settings of `make run`: no rate limits, no keys, a log line for each request. They are
+/// listed here because the server does not inherit the environment of the benchmark.
 const DEFAULTS: Settings<'static> = &[
     ("CHAT_LISTEN", "127.0.0.1:0"),
     ("CHAT_ADMIN_LISTEN", "127.0.0.1:0"),

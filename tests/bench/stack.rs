@@ -1,7 +1,7 @@
 //! `make bench-stack`: the chat as a cluster on real servers, and baselines on the same servers.
 //!
-//! Each part has its own database, virtual host, keys and indices. They are removed at its end, even if it
-//! fails or is interrupted. The next run removes the data of a killed run.
+//! Each part has its own database, virtual host, keys and indices. They are removed at its end,
+//! even if it fails or is interrupted. The next run removes the data of a killed run.
 
 mod accept;
 mod broker;

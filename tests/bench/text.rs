@@ -1,7 +1,8 @@
-//! Generates messages of about a hundred bytes, and words to search for. They are the same in every run.
+//! Generates messages of about a hundred bytes, and words to search for. They are the same in every
+//! run.
 //!
-//! Words follow Zipf's law, like those of a language: the r-th most frequent one is used about 1/r as
-//! often as the first, so some words are in many messages and most in few.
+//! Words follow Zipf's law, like those of a language: the r-th most frequent one is used about 1/r
+//! as often as the first, so some words are in many messages and most in few.
 
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;

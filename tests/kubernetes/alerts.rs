@@ -1,4 +1,5 @@
-//! Every alert fires on the cluster for a reason on its runbook page, and clears after the fix that the page describes.
+//! Every alert fires on the cluster for a reason on its runbook page, and clears after the fix that
+//! the page describes.
 
 mod reasons;
 
@@ -72,8 +73,9 @@ async fn every_alert_fires_for_its_reason_and_clears_after_the_fix() {
     remove_prometheus(&test.system);
 }
 
-/// Shortens the times of a rule, so that its alert fires and clears within minutes. Thresholds stay the same, except
-/// that reconciliation counts as late as soon as it is due, and commands after 30 seconds.
+/// Shortens the times of a rule, so that its alert fires and clears within minutes. Thresholds stay
+/// the same, except that reconciliation counts as late as soon as it is due, and commands after 30
+/// seconds.
 fn shorten(rule: &mut Value) {
     if !rule["for"].is_null() {
         rule["for"] = format!("{}s", seconds(text(&rule["for"])) / 60).into();
@@ -113,7 +115,8 @@ struct AlertTest {
 }
 
 impl AlertTest {
-    /// Waits until each of these alerts has fired. Some of them clear by themselves before others fire.
+    /// Waits until each of these alerts has fired. Some of them clear by themselves before others
+    /// fire.
     async fn wait_until_firing(&mut self, alerts: &[&str]) {
         self.fired
             .extend(alerts.iter().map(|alert| (*alert).to_owned()));

@@ -1,5 +1,5 @@
-//! A HorizontalPodAutoscaler scales the API by the CPU usage that metrics-server reports, and the operator does not
-//! interfere.
+//! A HorizontalPodAutoscaler scales the API by the CPU usage that metrics-server reports, and the
+//! operator does not interfere.
 
 use crate::load_test::LoadTest;
 use serde_json::{Value, json};
@@ -61,8 +61,8 @@ async fn set_replicas(system: &System, replicas: Value, expected: &str) {
     system.wait_for_replicas("acme-api", expected).await;
 }
 
-/// Panics if any other manager has set the number of replicas. The API server may record no manager for a field that is
-/// written through the subresource `scale`.
+/// Panics if any other manager has set the number of replicas. The API server may record no manager
+/// for a field that is written through the subresource `scale`.
 fn assert_scaled_by_autoscaler(system: &System) {
     let deployments = system.list(&[
         "deployments",

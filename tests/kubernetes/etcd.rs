@@ -1,6 +1,6 @@
 //! etcd is restored from a backup, as the documentation of Kubernetes and of etcd describes it. The
-//! API server then does not know the changes after the backup, while the nodes still run their result.
-//! Clients use the system all the time.
+//! API server then does not know the changes after the backup, while the nodes still run their
+//! result. Clients use the system all the time.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
 use serde_json::{Value, json};
@@ -67,7 +67,8 @@ impl LoadTest {
         self.print_progress("the system was upgraded, scaled and configured differently");
     }
 
-    /// Checks that the operator still restores child objects and applies changes of the specification.
+    /// Checks that the operator still restores child objects and applies changes of the
+    /// specification.
     async fn check_operator(&self) {
         let ingress = ["ingress/acme-api", "--output=name"];
         self.system.kubectl(&["delete", ingress[0]]);
@@ -98,8 +99,9 @@ impl Snapshot {
         }
     }
 
-    /// Returns once the system is in this state again, in the API server and on the nodes. The nodes must be
-    /// asked too, because at first the API server reports the state that it had at the time of the backup.
+    /// Returns once the system is in this state again, in the API server and on the nodes. The
+    /// nodes must be asked too, because at first the API server reports the state that it had at
+    /// the time of the backup.
     async fn wait_until_restored(&self, system: &System) {
         wait_until_nodes_agree(system).await;
         system.wait_until_ready().await;
@@ -121,7 +123,8 @@ async fn wait_until_nodes_agree(system: &System) {
     ready.expect("only a successful result is accepted");
 }
 
-/// How many programs of ChatSystem run on the nodes, including those of pods that the API server does not know.
+/// How many programs of ChatSystem run on the nodes, including those of pods that the API server
+/// does not know.
 fn running_programs() -> usize {
     let count = "pgrep --count --full '^/usr/local/bin/chat-(api$|worker run)' || true";
     let on = |node| docker(&["exec", node, "bash", "-c", count]);
@@ -147,8 +150,8 @@ fn back_up_etcd() {
     ));
 }
 
-/// Restores etcd from the backup. Its revisions continue far above all that were ever seen, and earlier ones
-/// count as compacted. This makes every client that watches objects list them again.
+/// Restores etcd from the backup. Its revisions continue far above all that were ever seen, and
+/// earlier ones count as compacted. This makes every client that watches objects list them again.
 fn restore_etcd() {
     run_on_control_plane(&format!(
         "flag() {{ sed -n \"s/^ *- --$1=//p\" {STOPPED_MANIFESTS}/etcd.yaml; }}
@@ -166,7 +169,8 @@ fn restore_etcd() {
 struct StoppedControlPlane;
 
 impl StoppedControlPlane {
-    /// Stops the scheduler and the controllers too, because they must not continue with their caches.
+    /// Stops the scheduler and the controllers too, because they must not continue with their
+    /// caches.
     async fn stop() -> Self {
         run_on_control_plane(&format!(
             "mkdir -p {STOPPED_MANIFESTS} && mv {MANIFESTS}/*.yaml {STOPPED_MANIFESTS}"

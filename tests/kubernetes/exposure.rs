@@ -1,6 +1,6 @@
-//! A system is exposed under a path on several hosts, or by an HTTPRoute of the Gateway API instead of an Ingress, and then by
-//! an Ingress again. The HTTPRoute is requested before the cluster knows this kind. The operator checks once a minute which
-//! kinds there are.
+//! A system is exposed under a path on several hosts, or by an HTTPRoute of the Gateway API instead
+//! of an Ingress, and then by an Ingress again. The HTTPRoute is requested before the cluster knows
+//! this kind. The operator checks once a minute which kinds there are.
 
 use serde_json::json;
 use std::time::Instant;
@@ -88,8 +88,8 @@ async fn check_url(system: &System, host: &str) {
     tour::run_at(&url, system.addresses().admin_key.as_deref()).await;
 }
 
-/// The kinds of the Gateway API, and a Gateway that accepts routes from every namespace. Removed when dropped, with all
-/// objects of these kinds.
+/// The kinds of the Gateway API, and a Gateway that accepts routes from every namespace. Removed
+/// when dropped, with all objects of these kinds.
 struct GatewayApi<'a>(&'a System);
 
 impl<'a> GatewayApi<'a> {

@@ -1,5 +1,5 @@
-//! Failures and changes of a system on Kubernetes, while clients use it all the time. Then the checker checks
-//! the recorded history.
+//! Failures and changes of a system on Kubernetes, while clients use it all the time. Then the
+//! checker checks the recorded history.
 
 mod user_changes;
 
@@ -67,8 +67,8 @@ impl LoadTest {
         self.print_progress("all data in Redis was deleted");
     }
 
-    /// Upgrades and downgrades the system together with a changed setting. An operator that does this is killed
-    /// each time.
+    /// Upgrades and downgrades the system together with a changed setting. An operator that does
+    /// this is killed each time.
     async fn upgrade_and_downgrade(&self) {
         let from = self.position();
         for (version, api_replicas) in [(NEXT_VERSION, "3"), (VERSION, "2")] {
@@ -89,8 +89,8 @@ impl LoadTest {
         self.assert_no_failures(from);
     }
 
-    /// The API is upgraded last, after all workers. One of these is held back until the operator has been
-    /// killed, so the upgrade cannot be complete before.
+    /// The API is upgraded last, after all workers. One of these is held back until the operator
+    /// has been killed, so the upgrade cannot be complete before.
     async fn change_version_and_kill_operator(&self, version: &str, api_replicas: &str) {
         let kubectl = |arguments: &[&str]| self.system.kubectl(arguments);
         let worker = "deployment/acme-worker-chats";

@@ -13,8 +13,8 @@ use testkit::writers::{PAUSE, Writers, judge, summary};
 pub(crate) const CREATES_PER_EVENT: u64 = 300;
 /// More creates than a test ever reaches.
 const UNLIMITED_CREATES: u64 = 1_000_000;
-/// With thirty chats, none gets more than 1,000 messages from the same client. The last word of a message
-/// names its client, and a search for that word shows at most 1,000 hits.
+/// With thirty chats, none gets more than 1,000 messages from the same client. The last word of a
+/// message names its client, and a search for that word shows at most 1,000 hits.
 const CHATS_PER_APPLICATION: usize = 10;
 
 pub(crate) struct LoadTest {
@@ -83,8 +83,8 @@ impl LoadTest {
         }
     }
 
-    /// Panics if any request failed or could not be sent since `from`. This is for changes in which a pod
-    /// is removed only after another one has replaced it.
+    /// Panics if any request failed or could not be sent since `from`. This is for changes in which
+    /// a pod is removed only after another one has replaced it.
     pub(crate) fn assert_no_failures(&self, from: HistoryPosition) {
         let (failed, _) = self.failures_since(from);
         assert!(failed.is_empty(), "{failed:#?}");
@@ -92,8 +92,8 @@ impl LoadTest {
         assert_eq!(unsent, 0, "requests that could not be sent");
     }
 
-    /// Panics if more than one in 200 requests failed since `from`. When something is killed or cannot start, a
-    /// server may for a moment answer too late for the API.
+    /// Panics if more than one in 200 requests failed since `from`. When something is killed or
+    /// cannot start, a server may for a moment answer too late for the API.
     pub(crate) fn assert_few_failures(&self, from: HistoryPosition) {
         let (failed, all) = self.failures_since(from);
         assert!(failed.len() * 200 <= all, "of {all} requests: {failed:#?}");

@@ -1,5 +1,5 @@
-//! The same as `restore.rs`, but the database, its copy and the restore are resources of the MariaDB Operator, which must be
-//! installed in the cluster already.
+//! The same as `restore.rs`, but the database, its copy and the restore are resources of the
+//! MariaDB Operator, which must be installed in the cluster already.
 
 use crate::restore::{PAGE, copy_and_restore, documented_commands, run};
 use serde_json::{Value, json};
@@ -28,7 +28,8 @@ async fn a_backup_of_the_mariadb_operator_is_restored_as_documented() {
     system.run_audit();
 }
 
-/// A database of the MariaDB Operator, which the system uses instead of its previous one until this is dropped.
+/// A database of the MariaDB Operator, which the system uses instead of its previous one until this
+/// is dropped.
 struct OtherDatabase<'a> {
     system: &'a System,
     previous_spec: Value,
@@ -38,7 +39,8 @@ impl<'a> OtherDatabase<'a> {
     async fn create(system: &'a System, commands: &str) -> Self {
         // An earlier run may have been killed.
         delete(system).expect("the databases of earlier runs can be deleted");
-        // The pods of the MariaDB Operator do not satisfy `restricted`. The next test enforces it again.
+        // The pods of the MariaDB Operator do not satisfy `restricted`. The next test enforces it
+        // again.
         let level = "pod-security.kubernetes.io/enforce=baseline";
         system.kubectl(&[
             "label",

@@ -1,5 +1,5 @@
-//! The chart of the operator is upgraded, as previewed, rolled back, removed and installed again. Meanwhile no child of the
-//! system changes.
+//! The chart of the operator is upgraded, as previewed, rolled back, removed and installed again.
+//! Meanwhile no child of the system changes.
 
 use crate::restore::documented_commands;
 use serde_json::Value;
@@ -63,7 +63,8 @@ async fn upgrading_or_removing_the_operator_changes_no_child() {
     system.wait_until_ready().await;
 }
 
-/// What the documented commands print for the next version of the operator, and for the next version of the system.
+/// What the documented commands print for the next version of the operator, and for the next
+/// version of the system.
 fn previews(system: &System) -> [String; 2] {
     let resource = system.kubectl(&["get", "chatsystem/acme", "--output=json"]);
     let mut resource: Value = serde_json::from_str(&resource).expect("kubectl prints JSON");
@@ -80,8 +81,8 @@ fn previews(system: &System) -> [String; 2] {
     })
 }
 
-/// The last write of the operator to each child, except the Ingress, which the test deletes. For kinds that have a status
-/// or are scaled by others this is a time, otherwise the resourceVersion.
+/// The last write of the operator to each child, except the Ingress, which the test deletes. For
+/// kinds that have a status or are scaled by others this is a time, otherwise the resourceVersion.
 fn last_writes(system: &System) -> BTreeMap<String, Value> {
     let kinds = "serviceaccounts,configmaps,networkpolicies,services,poddisruptionbudgets,jobs,deployments,cronjobs";
     let mut writes = BTreeMap::new();
@@ -116,8 +117,8 @@ async fn wait_for_operator(system: &System, version: &str) {
     _ = eventually(SOON, images, is_only_pod).await;
 }
 
-/// Deletes the Ingress, and waits until the operator has created it again. The operator applies it last, so it has then
-/// checked all other children.
+/// Deletes the Ingress, and waits until the operator has created it again. The operator applies it
+/// last, so it has then checked all other children.
 async fn delete_ingress_and_wait(system: &System) {
     system.kubectl(&["delete", "ingress/acme-api"]);
     system.wait_for(&["get", "ingress/acme-api"]).await;

@@ -1,4 +1,5 @@
-//! Network policies: which connections to and from the pods of a system and of the operator they allow.
+//! Network policies: which connections to and from the pods of a system and of the operator they
+//! allow.
 
 use serde_json::{Value, json};
 use testkit::eventually::eventually;
@@ -102,7 +103,8 @@ impl<'a> Probe<'a> {
         Self { system, namespace }
     }
 
-    /// Connects until the result is `expected`, because it takes a moment until network policies apply to a new pod.
+    /// Connects until the result is `expected`, because it takes a moment until network policies
+    /// apply to a new pod.
     async fn wait_for(&self, host: &str, port: u16, expected: Connection) {
         let connect =
             format!("timeout 3 bash -c 'exec 3<> /dev/tcp/{host}/{port}' 2> /dev/null; echo $?");

@@ -1,5 +1,5 @@
-//! Prometheus on the cluster finds every pod by PodMonitors, may connect to it by NetworkPolicies, and gets all data that
-//! rules and dashboards need.
+//! Prometheus on the cluster finds every pod by PodMonitors, may connect to it by NetworkPolicies,
+//! and gets all data that rules and dashboards need.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -39,8 +39,9 @@ async fn prometheus_finds_every_pod_and_data_for_every_panel_rule_and_alert() {
     remove_prometheus(&system);
 }
 
-/// Installs Prometheus, and enables monitoring of the operator and of the system as in docs/operations.md. Only the
-/// namespace of Prometheus may read metrics. `change_rule` is called with every rule.
+/// Installs Prometheus, and enables monitoring of the operator and of the system as in
+/// docs/operations.md. Only the namespace of Prometheus may read metrics. `change_rule` is called
+/// with every rule.
 pub(crate) async fn install_prometheus(system: &System, change_rule: fn(&mut Value)) -> Prometheus {
     remove_prometheus(system);
     let kubectl =
@@ -101,7 +102,8 @@ pub(crate) async fn install_prometheus(system: &System, change_rule: fn(&mut Val
     prometheus
 }
 
-/// Removes Prometheus. The kinds of its operator stay, because without them helm could not change the release of chat-operator.
+/// Removes Prometheus. The kinds of its operator stay, because without them helm could not change
+/// the release of chat-operator.
 pub(crate) fn remove_prometheus(system: &System) {
     let delete = ["delete", "--namespace=monitoring", "--ignore-not-found"];
     system.kubectl(&[&delete[..], &["--filename", &repository(MANIFEST)]].concat());

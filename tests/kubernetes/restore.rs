@@ -1,6 +1,7 @@
-//! The database is copied while messages are written, and restored from the copy, with the commands in docs/cluster.md.
-//! Messages in the copy can be read and found again, those that were only in a queue are stored, and numbers that were given out
-//! after the copy are not given out again. A database that comes back empty is mended by the commands in the status.
+//! The database is copied while messages are written, and restored from the copy, with the commands
+//! in docs/cluster.md. Messages in the copy can be read and found again, those that were only in a
+//! queue are stored, and numbers that were given out after the copy are not given out again. A
+//! database that comes back empty is mended by the commands in the status.
 
 use serde_json::json;
 use std::path::Path;
@@ -108,7 +109,8 @@ pub(crate) async fn copy_and_restore(system: &System, [copy, restore]: [String; 
     assert!(create("new").await > last, "a number was given out twice");
 }
 
-/// With a minimum of 0, the operator removes the last worker that stores messages once the queue is empty.
+/// With a minimum of 0, the operator removes the last worker that stores messages once the queue is
+/// empty.
 fn set_minimum_of_workers(system: &System, minimum: u32) {
     let scaling = json!({ "minReplicas": minimum, "scaleDownStabilizationSeconds": 0 });
     let workers = json!({ "messages": { "autoscaling": scaling } });

@@ -1,5 +1,5 @@
-//! A short test of everything that runs on Kubernetes, in a few minutes: `make e2e`. The other tests in this directory
-//! belong to `make e2e-long`.
+//! A short test of everything that runs on Kubernetes, in a few minutes: `make e2e`. The other
+//! tests in this directory belong to `make e2e-long`.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
 use testkit::kubernetes::{NEXT_VERSION, System};

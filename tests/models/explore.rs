@@ -1,7 +1,8 @@
 //! Breadth-first search through all reachable states of a model.
 //!
-//! The search stops at the first state in which `check` finds a violation. Because it is breadth first, no
-//! shorter sequence of steps leads to any violation, so the reported trace is a shortest one.
+//! The search stops at the first state in which `check` finds a violation. Because it is breadth
+//! first, no shorter sequence of steps leads to any violation, so the reported trace is a shortest
+//! one.
 
 use rustc_hash::FxHashSet;
 use std::fmt;
@@ -22,8 +23,8 @@ pub(crate) struct Trace<S, A, V> {
     pub(crate) last: S,
 }
 
-/// A state, and how it was first reached: the index of the previous state and the action taken there, or
-/// `None` for the initial state.
+/// A state, and how it was first reached: the index of the previous state and the action taken
+/// there, or `None` for the initial state.
 type Discovered<S, A> = (Rc<S>, Option<(usize, A)>);
 
 /// Visits every state that `next` can reach from `initial`, until `check` finds a violation.

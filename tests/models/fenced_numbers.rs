@@ -1,10 +1,10 @@
 //! Numbers in Redis that are protected by a fencing token.
 //!
-//! The model has one sequence and its row in SQL, one or two running Redis processes, and API processes that
-//! reserve blocks and install them late or never. Redis may restart with any record it ever had, fail over while
-//! the old master keeps running, or lose everything. The fencing token stands for Redis's `run_id` and
-//! `master_replid`. The embedded numbers follow the same protocol with one process, which can also stop cleanly
-//! and give unused numbers back.
+//! The model has one sequence and its row in SQL, one or two running Redis processes, and API
+//! processes that reserve blocks and install them late or never. Redis may restart with any record
+//! it ever had, fail over while the old master keeps running, or lose everything. The fencing token
+//! stands for Redis's `run_id` and `master_replid`. The embedded numbers follow the same protocol
+//! with one process, which can also stop cleanly and give unused numbers back.
 
 mod protocol;
 mod state;

@@ -1,9 +1,9 @@
 //! Accepting, publishing, storing, counting and indexing messages.
 //!
-//! One client sends a message with an idempotency key in up to three attempts; another client sends a
-//! message without a key. The queue delivers in any order, a worker may crash after every step, and Redis may
-//! lose everything. Index commands carry no state and may be repeated freely, so the indexer is a single
-//! step. `EARLIER_DESIGN` is the same model with most rules switched off.
+//! One client sends a message with an idempotency key in up to three attempts; another client sends
+//! a message without a key. The queue delivers in any order, a worker may crash after every step,
+//! and Redis may lose everything. Index commands carry no state and may be repeated freely, so the
+//! indexer is a single step. `EARLIER_DESIGN` is the same model with most rules switched off.
 
 mod accept;
 mod protocol;

@@ -1,7 +1,8 @@
 //! Tests of every promise of every port, as functions that run against any adapter.
 //!
-//! There is one function per promise, named after it. The tests of an adapter call each function with a
-//! fresh instance. If the adapter breaks the promise, the function panics with a description of it.
+//! There is one function per promise, named after it. The tests of an adapter call each function
+//! with a fresh instance. If the adapter breaks the promise, the function panics with a description
+//! of it.
 
 pub(crate) mod application_cache;
 pub(crate) mod applications;

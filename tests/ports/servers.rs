@@ -1,5 +1,5 @@
-//! Conformance tests on real servers, whose addresses come from `testkit::servers`, and tests of what
-//! happens when these servers fail.
+//! Conformance tests on real servers, whose addresses come from `testkit::servers`, and tests of
+//! what happens when these servers fail.
 
 mod elasticsearch;
 mod mysql;

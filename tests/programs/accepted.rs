@@ -1,6 +1,7 @@
-//! Sends generated names, texts and metadata. Every chat and message that the API accepts must then be readable, listed,
-//! found by search, copied by an export and an import, edited and deleted, without an effect on others. `campaigns` does
-//! the same with many more of them, also on a cluster.
+//! Sends generated names, texts and metadata. Every chat and message that the API accepts must then
+//! be readable, listed, found by search, copied by an export and an import, edited and deleted,
+//! without an effect on others. `campaigns` does the same with many more of them, also on a
+//! cluster.
 
 use crate::naughty::{NaughtyString, search_failure};
 use proptest::collection::vec;
@@ -32,8 +33,8 @@ const TIMES: [&str; 5] = [
     "0001-01-01T00:00:00Z",
 ];
 
-/// The bodies of requests that create a chat and its messages. They are text, because a JSON value cannot hold repeated
-/// keys or every digit of a number.
+/// The bodies of requests that create a chat and its messages. They are text, because a JSON value
+/// cannot hold repeated keys or every digit of a number.
 #[derive(Clone, Debug)]
 struct Bodies {
     chat: String,
@@ -147,7 +148,8 @@ async fn check(client: &Client, url: &str, bodies: &Bodies) {
     }
 }
 
-/// Sends the body. If it is accepted, the new object must be read as it was sent, and its path is returned.
+/// Sends the body. If it is accepted, the new object must be read as it was sent, and its path is
+/// returned.
 async fn create(client: &Client, list: &str, body: &str) -> Option<String> {
     let call = client.call(Method::POST, list);
     let created = call.raw("application/json", body).send().await;

@@ -1,4 +1,5 @@
-//! People use the web page, and the example page in docs/live.md, in browsers of their own while the network and the server fail.
+//! People use the web page, and the example page in docs/live.md, in browsers of their own while
+//! the network and the server fail.
 
 use axum::Router;
 use axum::response::Html;
@@ -21,7 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 const ENTER: &str = "\u{e007}";
 const ARROW_UP: &str = "\u{e013}";
 const MESSAGE: &str = "textarea";
-/// The page waits 20 seconds for an answer before it uses another connection. With this script it waits 4 seconds.
+/// The page waits 20 seconds for an answer before it uses another connection. With this script it
+/// waits 4 seconds.
 const EARLIER_TIMEOUTS: &str = "const { timeout } = AbortSignal; \
                                 AbortSignal.timeout = (ms) => timeout.call(AbortSignal, ms / 5);";
 

@@ -1,4 +1,5 @@
-//! Tests of other files with many rounds or other servers. They take too long for every change: `make test-long` runs them.
+//! Tests of other files with many rounds or other servers. They take too long for every change:
+//! `make test-long` runs them.
 
 use crate::{accepted, cluster, crash_points, faults, flow, kill, openapi, tenants};
 use testkit::cluster::{Cluster, Database, Size};

@@ -1,5 +1,5 @@
-//! Clients that are generated from the OpenAPI document, and the usual libraries for server-sent events. The programs that
-//! use them are in tests/scripts/clients/.
+//! Clients that are generated from the OpenAPI document, and the usual libraries for server-sent
+//! events. The programs that use them are in tests/scripts/clients/.
 
 use std::process::Command;
 use testkit::process::run;

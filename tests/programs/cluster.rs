@@ -1,5 +1,5 @@
-//! The processes of a cluster are killed, stopped and paused while clients use it. At the end, the checker verifies the
-//! recorded history.
+//! The processes of a cluster are killed, stopped and paused while clients use it. At the end, the
+//! checker verifies the recorded history.
 
 use crate::kill::{check_that_deleted_chats_are_not_found, check_that_stored_messages_are_found};
 use crate::under_load::{CLIENTS, PAUSE, Writers, judge, summary};
@@ -25,8 +25,8 @@ const EVERY_ROLE: [Role; 5] = [
     Role::Indexing,
     Role::Upkeep,
 ];
-/// Time to process what is still in the queues when the clients are done. On a busy machine, RabbitMQ's statistics can be
-/// more than a minute old.
+/// Time to process what is still in the queues when the clients are done. On a busy machine,
+/// RabbitMQ's statistics can be more than a minute old.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -69,7 +69,8 @@ pub(crate) async fn kill_processes_under_load(creates: u64, max_kills: u64) -> u
     searched
 }
 
-/// Tests start in the order of their names. The next ones have no writers, so they can run beside this one.
+/// Tests start in the order of their names. The next ones have no writers, so they can run beside
+/// this one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_a_rolling_restart_no_request_fails_and_nothing_is_delivered_twice() {
     let seed = Seed::of_this_run();
@@ -78,8 +79,8 @@ async fn with_a_rolling_restart_no_request_fails_and_nothing_is_delivered_twice(
         return;
     };
     for member in system.cluster.members(&EVERY_ROLE) {
-        // The clients stop using this process before it is stopped. Once this many more creates were accepted, it has
-        // answered all requests that it had received.
+        // The clients stop using this process before it is stopped. Once this many more creates
+        // were accepted, it has answered all requests that it had received.
         system.send_clients_elsewhere(member);
         system
             .writers
@@ -103,8 +104,9 @@ async fn with_a_rolling_restart_no_request_fails_and_nothing_is_delivered_twice(
         failed.len()
     );
     check_cluster(&cluster, &client, &history, seed).await;
-    // The broker's own figure also counts messages that were in flight when a worker cancelled its consumer:
-    // they return to the queue unprocessed (https://github.com/rabbitmq/rabbitmq-server/issues/3729).
+    // The broker's own figure also counts messages that were in flight when a worker cancelled its
+    // consumer: they return to the queue unprocessed
+    // (https://github.com/rabbitmq/rabbitmq-server/issues/3729).
     let mut received = cluster.received();
     let all = received.len();
     received.sort_unstable();
@@ -118,7 +120,8 @@ async fn with_a_rolling_restart_no_request_fails_and_nothing_is_delivered_twice(
     cluster.stop().await;
 }
 
-/// The counterpart of the test above: it shows that commands are redelivered when a worker does not stop cleanly.
+/// The counterpart of the test above: it shows that commands are redelivered when a worker does not
+/// stop cleanly.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unacknowledged_deliveries_of_a_killed_worker_are_redelivered() {
     const CREATES: u64 = 400;
@@ -189,7 +192,8 @@ impl ClusterUnderLoad {
         }
     }
 
-    /// Kills a random process, sometimes two, with `kill -9`, and starts them again. Returns how many were killed.
+    /// Kills a random process, sometimes two, with `kill -9`, and starts them again. Returns how
+    /// many were killed.
     pub(crate) async fn kill_random_processes(&mut self, rng: &mut SmallRng) -> u64 {
         let members = self.cluster.members(&EVERY_ROLE);
         let first = rng.random_range(0..members.len());
@@ -231,7 +235,8 @@ impl ClusterUnderLoad {
     }
 }
 
-/// Waits until the system is at rest, and checks the history against its final state. Panics if a guarantee was broken.
+/// Waits until the system is at rest, and checks the history against its final state. Panics if a
+/// guarantee was broken.
 pub(crate) async fn check_cluster(
     cluster: &Cluster,
     client: &Client,

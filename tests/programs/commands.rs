@@ -156,7 +156,8 @@ async fn errors_do_not_contain_the_password(cluster: &Cluster) {
     assert!(log.contains("mysql://"), "it shows an example: {log}");
 }
 
-/// Runs last, because programs of this version cannot use the database until the schema is changed back.
+/// Runs last, because programs of this version cannot use the database until the schema is changed
+/// back.
 async fn a_newer_schema_is_refused(cluster: &Cluster) {
     let shift = |by: i64| {
         format!(

@@ -90,7 +90,8 @@ async fn the_setting_limits_the_number_of_connections() {
     program.stop().await;
 }
 
-/// Returns everything that is received until the server closes the connection. Panics if it stays open.
+/// Returns everything that is received until the server closes the connection. Panics if it stays
+/// open.
 async fn read_until_closed(stream: &mut TcpStream) -> String {
     let mut response = Vec::new();
     let end = timeout(CLOSED_WITHIN, stream.read_to_end(&mut response)).await;

@@ -1,5 +1,5 @@
-//! What can be checked of `compose.yaml` and of the image of `chat-standalone` without Docker: the programs run with the
-//! settings in these files.
+//! What can be checked of `compose.yaml` and of the image of `chat-standalone` without Docker: the
+//! programs run with the settings in these files.
 
 use serde_json::{Map, Value, json};
 use std::fs::read_to_string;

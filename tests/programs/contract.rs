@@ -1,4 +1,5 @@
-//! Tests `testkit::contract` itself: correct responses pass, and each kind of wrong response is detected.
+//! Tests `testkit::contract` itself: correct responses pass, and each kind of wrong response is
+//! detected.
 
 use reqwest::Method;
 use reqwest::header::{HeaderName, HeaderValue};

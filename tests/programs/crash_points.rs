@@ -1,9 +1,9 @@
-//! Kills each program with `kill -9` at every step listed in `Step`, while clients use the system. At the end, the
-//! checker verifies the recorded history.
+//! Kills each program with `kill -9` at every step listed in `Step`, while clients use the system.
+//! At the end, the checker verifies the recorded history.
 //!
-//! The programs are built without changes for this test. A lock in the database, or a proxy that holds back what the
-//! program sends or receives, makes it wait at a step. It is killed once it waits there. `reconcile` is also paused there while
-//! another process does its work.
+//! The programs are built without changes for this test. A lock in the database, or a proxy that
+//! holds back what the program sends or receives, makes it wait at a step. It is killed once it
+//! waits there. `reconcile` is also paused there while another process does its work.
 
 use crate::cluster::{ClusterUnderLoad, check_cluster};
 use crate::under_load::{CLIENTS, PAUSE, summary};
@@ -102,9 +102,11 @@ pub(crate) async fn kill_at_every_step(rounds: usize) {
     println!("{}", system.stop_and_check(seed).await);
 }
 
-/// A cluster with one process of each kind, and with proxies between the programs and their servers.
+/// A cluster with one process of each kind, and with proxies between the programs and their
+/// servers.
 struct ClusterBehindProxies {
-    // Declared before `under_load`: the database cannot be dropped while `gates` holds a lock in it.
+    // Declared before `under_load`: the database cannot be dropped while `gates` holds a lock in
+    // it.
     gates: Gates,
     under_load: ClusterUnderLoad,
     messages_to_rabbitmq: Proxy,
@@ -171,7 +173,8 @@ impl ClusterBehindProxies {
         self.under_load.cluster.members(&[role])[0]
     }
 
-    /// Stops the clients, and panics if any guarantee was broken. Returns a summary of the requests.
+    /// Stops the clients, and panics if any guarantee was broken. Returns a summary of the
+    /// requests.
     async fn stop_and_check(self, seed: Seed) -> String {
         self.under_load.writers.load.end();
         let (cluster, client, history) = self.under_load.finish().await;
@@ -256,8 +259,8 @@ impl ClusterBehindProxies {
         }
     }
 
-    /// Pauses upkeep (SIGSTOP) between reading and committing a fold, and resumes it after another process had time to fold. The
-    /// check at the end finds whatever is counted twice.
+    /// Pauses upkeep (SIGSTOP) between reading and committing a fold, and resumes it after another
+    /// process had time to fold. The check at the end finds whatever is counted twice.
     async fn pause_a_fold(&mut self) {
         self.under_load.writers.wait_for_more_creates(50).await;
         self.gates.close(Gate::Added).await;
@@ -274,7 +277,8 @@ impl ClusterBehindProxies {
         tokio::join!(another, meanwhile);
     }
 
-    /// Kills all processes of these roles, once one of them waits at the gate and the others had time to arrive.
+    /// Kills all processes of these roles, once one of them waits at the gate and the others had
+    /// time to arrive.
     async fn kill_at_gate(&mut self, gate: Gate, roles: &[Role]) {
         self.gates.close(gate).await;
         self.gates.wait(gate, TIMEOUT).await;
@@ -286,7 +290,8 @@ impl ClusterBehindProxies {
         self.start_again(roles).await;
     }
 
-    /// Kills the `messages` worker after its commit, while the data that it sends or receives next is held back.
+    /// Kills the `messages` worker after its commit, while the data that it sends or receives next
+    /// is held back.
     async fn kill_after_commit(&mut self, hold: Hold, bytes: &[u8]) {
         self.gates.close(Gate::Inserting).await;
         self.gates.wait(Gate::Inserting, TIMEOUT).await;

@@ -1,5 +1,6 @@
-//! Commands that are delivered repeatedly and in any order, that the database refuses, that have a newer version, or that
-//! crash every worker. All other commands are stored meanwhile, and the dead letters are stored once they are redriven.
+//! Commands that are delivered repeatedly and in any order, that the database refuses, that have a
+//! newer version, or that crash every worker. All other commands are stored meanwhile, and the dead
+//! letters are stored once they are redriven.
 
 use crate::cluster::{ClusterUnderLoad, check_cluster};
 use crate::under_load::{CLIENTS, PAUSE};
@@ -84,7 +85,8 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
     .await;
     cluster.stop_members(&[messages]).await;
     let remaining = queues.take_all("chat.messages").await;
-    // The worker puts a copy back before it acknowledges the command, so a stop in between leaves both.
+    // The worker puts a copy back before it acknowledges the command, so a stop in between leaves
+    // both.
     assert!(!remaining.is_empty(), "the newer command was lost");
     for remaining in remaining {
         assert_eq!(remaining.payload, newer_command.payload);
@@ -140,7 +142,8 @@ async fn commands_refused_by_the_database_become_dead_letters_and_are_stored_onc
         )
         .await;
     let system = ClusterUnderLoad::on(cluster, seed, Load::new(1_000)).await;
-    // Only these chats count: the ones that clients create may be deleted before a message is inserted into them.
+    // Only these chats count: the ones that clients create may be deleted before a message is
+    // inserted into them.
     let chats = system.writers.load.chats.clone();
     let (mut cluster, client, history) = system.finish().await;
     let in_chats = history.iter().filter(|op| chats.contains(&op.scope));
@@ -177,8 +180,8 @@ async fn a_command_that_kills_every_worker_becomes_the_only_dead_letter() {
     let location = client.create_message(&chat, POISON).await;
 
     let worker = system.cluster.members(&[Role::Messages])[0];
-    // Ten times beside other messages, once alone with the other commands of its message if it has any, and three times
-    // alone.
+    // Ten times beside other messages, once alone with the other commands of its message if it has
+    // any, and three times alone.
     let expected = 13..=14;
     let mut kills = 0;
     while kills < *expected.start() || dead_letters(&system.cluster).await.is_empty() {
@@ -208,8 +211,8 @@ async fn a_command_that_kills_every_worker_becomes_the_only_dead_letter() {
     cluster.stop().await;
 }
 
-/// Sends five edits, each of them for the state after the create and with its own idempotency key. Each waits up to `wait_s`
-/// seconds for its outcome.
+/// Sends five edits, each of them for the state after the create and with its own idempotency key.
+/// Each waits up to `wait_s` seconds for its outcome.
 async fn edit_same_state(client: &Client, message: &str, wait_s: u8) -> Vec<Response> {
     let edits = (1..=5).map(|n| {
         let text = format!("edit {n}");
@@ -269,8 +272,8 @@ async fn dead_letters(cluster: &Cluster) -> Vec<Value> {
     letters.as_array().cloned().expect("it is a list")
 }
 
-/// Sends all dead letters again, while the worker is stopped and can add none. Its restart also resets its metric of dead
-/// letters, because `wait_until_idle` panics unless it is 0.
+/// Sends all dead letters again, while the worker is stopped and can add none. Its restart also
+/// resets its metric of dead letters, because `wait_until_idle` panics unless it is 0.
 async fn redrive_dead_letters(cluster: &mut Cluster, client: &Client) -> Client {
     let worker = cluster.members(&[Role::Messages]);
     cluster.stop_members(&worker).await;

@@ -1,5 +1,5 @@
-//! Streams of events over real connections: readers that read nothing, the limit of connections, and a stop. That no event
-//! is missing or repeated is checked by every test with `Writers`.
+//! Streams of events over real connections: readers that read nothing, the limit of connections,
+//! and a stop. That no event is missing or repeated is checked by every test with `Writers`.
 
 use futures::{StreamExt, stream};
 use reqwest::Method;
@@ -104,7 +104,8 @@ async fn readers_that_read_nothing_need_little_memory_and_delay_nobody() {
             let create = client.call(Method::POST, &messages).json(&body);
             create.idempotency_key(&key).send().await
         };
-        // While the disk is busy, the outcome of a create can be unknown. Its repetition is stored only once.
+        // While the disk is busy, the outcome of a create can be unknown. Its repetition is stored
+        // only once.
         eventually(TIMEOUT, create, |response| response.status == 201).await;
     });
     let last = format!("\nid: {}-", MESSAGES + 1);

@@ -1,5 +1,5 @@
-//! Every server of a cluster fails in several ways, one fault after the other in random order, while clients use the
-//! cluster. At the end, the checker verifies the recorded history.
+//! Every server of a cluster fails in several ways, one fault after the other in random order,
+//! while clients use the cluster. At the end, the checker verifies the recorded history.
 
 use crate::cluster::check_cluster;
 use crate::deliveries::wait_until_empty;
@@ -160,7 +160,8 @@ impl ClusterOnOwnServers {
             }
             Fault::RedisUnavailable => {
                 self.servers.redis.kill();
-                // The APIs must stay ready without Redis. Otherwise a load balancer would send them no reads either.
+                // The APIs must stay ready without Redis. Otherwise a load balancer would send them
+                // no reads either.
                 self.cluster.wait_for_apis().await;
                 tokio::time::sleep(outage).await;
                 self.servers.redis.start_again().await;
@@ -214,8 +215,8 @@ impl ClusterOnOwnServers {
         }
     }
 
-    /// Deletes the queues. Their messages would be lost, so the clients first pause until the queues are empty. All
-    /// programs keep running.
+    /// Deletes the queues. Their messages would be lost, so the clients first pause until the
+    /// queues are empty. All programs keep running.
     async fn delete_queues(&self) {
         self.writers.set_client(None);
         let queues = self.queues();

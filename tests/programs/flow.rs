@@ -1,5 +1,6 @@
-//! Every feature of the HTTP API, on embedded backends and on a cluster. The tests are the same for all of them: they wait
-//! until accepted objects are stored, and until stored messages can be found.
+//! Every feature of the HTTP API, on embedded backends and on a cluster. The tests are the same for
+//! all of them: they wait until accepted objects are stored, and until stored messages can be
+//! found.
 
 mod administration;
 mod applications;
@@ -61,7 +62,8 @@ pub(crate) async fn check_on_cluster(database: Database) {
     cluster.stop().await;
 }
 
-/// Runs all checks on a system that no other test uses, and waits until it is at rest. Uses the admin key if there is one.
+/// Runs all checks on a system that no other test uses, and waits until it is at rest. Uses the
+/// admin key if there is one.
 async fn check_everything(addresses: &Addresses) {
     let client = Client::new(addresses).await;
     administration::health_endpoints_report_ready(&client).await;

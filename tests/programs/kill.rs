@@ -1,4 +1,5 @@
-//! Kills `chat-standalone` repeatedly with `kill -9` under load. At the end, the checker verifies the recorded history.
+//! Kills `chat-standalone` repeatedly with `kill -9` under load. At the end, the checker verifies
+//! the recorded history.
 
 use crate::under_load::{CLIENTS, Size, StandaloneUnderLoad, judge, summary};
 use futures::{StreamExt, stream};
@@ -121,7 +122,8 @@ pub(crate) async fn check_that_stored_messages_are_found(
         .await;
 }
 
-/// No message of a deleted chat may be found, or be counted in `total`. Returns the number of searches.
+/// No message of a deleted chat may be found, or be counted in `total`. Returns the number of
+/// searches.
 pub(crate) async fn check_that_deleted_chats_are_not_found(
     client: &Client,
     history: &[Operation],

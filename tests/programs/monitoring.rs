@@ -1,5 +1,5 @@
-//! Checks that alert rules, dashboards, runbooks and programs are consistent. `make charts` checks them
-//! with promtool, and `make monitoring` with a running Prometheus.
+//! Checks that alert rules, dashboards, runbooks and programs are consistent. `make charts` checks
+//! them with promtool, and `make monitoring` with a running Prometheus.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,8 +94,8 @@ fn rules_and_panels_use_only_existing_metrics() {
     assert!(unknown.is_empty(), "no program exports {unknown:?}");
 }
 
-/// Other programs export these metrics, too. If all systems are selected, `chatsystem=~".*"` also matches series
-/// without this label.
+/// Other programs export these metrics, too. If all systems are selected, `chatsystem=~".*"` also
+/// matches series without this label.
 #[test]
 fn panels_about_processes_select_only_those_of_chatsystem() {
     for query in queries() {

@@ -1,5 +1,5 @@
-//! Naughty strings: texts that are known to break programs, listed in `naughty.json`. Each is written into every text
-//! field, read back unchanged, and found by its words.
+//! Naughty strings: texts that are known to break programs, listed in `naughty.json`. Each is
+//! written into every text field, read back unchanged, and found by its words.
 
 use futures::{StreamExt, stream};
 use reqwest::Method;
@@ -17,7 +17,8 @@ const CONCURRENT_REQUESTS: usize = 8;
 /// How much of a text is searched for.
 const QUERY_CHARACTERS: usize = 500;
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The characters of the list that are neither white space nor control characters, and still invisible.
+/// The characters of the list that are neither white space nor control characters, and still
+/// invisible.
 const INVISIBLE: &str = "\u{ad}\u{17b4}\u{17b5}\u{200b}\u{200c}\u{2800}\u{fe0f}\u{feff}";
 
 pub(crate) struct NaughtyString {
@@ -93,9 +94,9 @@ fn is_blank(text: &str) -> bool {
     text.chars().all(is_invisible)
 }
 
-/// Writes the text as content, author and metadata of a message and as name and metadata of a chat. Fields for which the
-/// text is invalid must be refused, and so must blank content without metadata. Returns the number of the message, or
-/// `None` if the content was refused.
+/// Writes the text as content, author and metadata of a message and as name and metadata of a chat.
+/// Fields for which the text is invalid must be refused, and so must blank content without
+/// metadata. Returns the number of the message, or `None` if the content was refused.
 async fn write_everywhere(
     client: &Client,
     application: &str,
@@ -168,7 +169,8 @@ async fn rename_application(client: &Client, application: &str, text: &str) {
     assert_eq!(shown.body["name"], text);
 }
 
-/// Searches for the message by its own text. If it is not found, returns a description of the failure.
+/// Searches for the message by its own text. If it is not found, returns a description of the
+/// failure.
 pub(crate) async fn search_failure(
     client: &Client,
     chat: &str,
@@ -190,7 +192,8 @@ pub(crate) async fn search_failure(
     is_lost.then(|| format!("{kind} {text:?}: {query:?} finds only {found:?}"))
 }
 
-/// Checks that the highlight is a part of the content, and that it contains no HTML except `<em>` and entities.
+/// Checks that the highlight is a part of the content, and that it contains no HTML except `<em>`
+/// and entities.
 fn check_highlight(hit: &Value) {
     let content = hit["content"].as_str().expect("a hit has content");
     let html = hit["highlight"].as_str().expect("a hit has a highlight");
@@ -213,7 +216,8 @@ fn check_highlight(hit: &Value) {
     );
 }
 
-/// Sends the text as a token, number, cursor and parameter. The response must be 400 or 404, never a server error.
+/// Sends the text as a token, number, cursor and parameter. The response must be 400 or 404, never
+/// a server error.
 async fn use_in_paths_and_parameters(client: &Client, chat: &str, text: &str) {
     let text: String = text.chars().take(1_000).collect();
     let text = encoded(&text);

@@ -1,6 +1,7 @@
-//! Schemathesis sends requests that it derives from the OpenAPI document: valid ones, invalid ones, and sequences that
-//! use data from earlier responses. No response may be a server error or deviate from the document, and every request
-//! that the document allows must be accepted. `openapi.py` lists the rules that the document cannot express.
+//! Schemathesis sends requests that it derives from the OpenAPI document: valid ones, invalid ones,
+//! and sequences that use data from earlier responses. No response may be a server error or deviate
+//! from the document, and every request that the document allows must be accepted. `openapi.py`
+//! lists the rules that the document cannot express.
 
 use std::process::Command;
 use testkit::process::run;

@@ -49,7 +49,8 @@ async fn every_panel_rule_and_alert_finds_its_data() {
     assert_eq!(targets.len(), COMPONENTS.len() + 1);
     let (_process, prometheus) = start_prometheus(dir.path(), &json!([
         { "job_name": "chat", "static_configs": targets },
-        // As in the PodMonitor of the operator: metrics about a system keep the namespace of that system.
+        // As in the PodMonitor of the operator: metrics about a system keep the namespace of that
+        // system.
         { "job_name": "operator", "honor_labels": true, "static_configs": [
             { "targets": [host_of(&operator.url)], "labels": { "namespace": "chat-operator", "pod": "chat-operator-0" } },
         ] },

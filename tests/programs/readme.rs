@@ -1,4 +1,5 @@
-//! The README's tour on a single process and on a cluster. On Kubernetes: tests/kubernetes/smoke.rs.
+//! The README's tour on a single process and on a cluster. On Kubernetes:
+//! tests/kubernetes/smoke.rs.
 
 use std::time::Duration;
 use testkit::cluster::{Cluster, Database, Role, Size};

@@ -1,5 +1,6 @@
-//! Clean stops and restarts, a deleted index, and a backup under load of `chat-standalone`. No message is lost, no number
-//! is skipped or reused, and only one process can use the data directory at a time.
+//! Clean stops and restarts, a deleted index, and a backup under load of `chat-standalone`. No
+//! message is lost, no number is skipped or reused, and only one process can use the data directory
+//! at a time.
 
 use crate::standalone::backup::back_up;
 use crate::under_load::{Size, StandaloneUnderLoad, judge};

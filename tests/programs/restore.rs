@@ -1,4 +1,5 @@
-//! Follows *Restoring the database* in docs/cluster.md step by step: the database is replaced by an earlier copy.
+//! Follows *Restoring the database* in docs/cluster.md step by step: the database is replaced by an
+//! earlier copy.
 
 use reqwest::Method;
 use serde_json::json;
@@ -12,7 +13,8 @@ const ONE_OF_EACH: Size = Size {
     workers: 1,
 };
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// With small blocks, numbers assigned after the copy are outside all blocks that the copy contains.
+/// With small blocks, numbers assigned after the copy are outside all blocks that the copy
+/// contains.
 const SMALL_BLOCKS: [(&str, &str); 1] = [("CHAT_NUMBER_BLOCK", "8")];
 
 /// Returns the number of the chat, which is the same each time.
@@ -52,8 +54,8 @@ async fn after_a_restore_no_number_is_reused_and_queued_messages_are_stored() {
     let chat = client.post(&chats, json!({})).await.expect(201).location();
     let messages = format!("{chat}/messages");
 
-    // Three groups of messages: some are in the copy, some are stored after it and will be lost, and some are accepted
-    // while no worker runs, so they are only in a queue.
+    // Three groups of messages: some are in the copy, some are stored after it and will be lost,
+    // and some are accepted while no worker runs, so they are only in a queue.
     let copied = send(&client, &messages, 12).await;
     wait_until_stored(&client, &chat).await;
     wait_until_found(&client, &chat, copied).await;
@@ -110,7 +112,8 @@ async fn after_a_restore_no_number_is_reused_and_queued_messages_are_stored() {
     );
     wait_until_stored(&client, &format!("{in_queued_chat}/{next_there}")).await;
 
-    // The list contains the messages of the copy, those of the queue and the new one, and not those stored after the copy.
+    // The list contains the messages of the copy, those of the queue and the new one, and not those
+    // stored after the copy.
     let expected: Vec<_> = (1..=copied)
         .chain(lost + 1..=queued)
         .chain([next])

@@ -1,4 +1,5 @@
-//! `make test` for an ordinary user: without root, without Docker, and with no programs but those of a minimal system.
+//! `make test` for an ordinary user: without root, without Docker, and with no programs but those
+//! of a minimal system.
 //!
 //! These tests run the scripts of `make test` around some other tests of this program.
 
@@ -68,7 +69,8 @@ fn in_ci_a_skip_is_a_failure() {
 /// Runs `TESTS` under these scripts. Panics if they try to install something or to become root.
 fn run_as_ordinary_user(scripts: &str) -> Output {
     let home = tempfile::tempdir().expect("a directory can be created");
-    // The scripts are copied, because those in the repository would find the servers that are running for it.
+    // The scripts are copied, because those in the repository would find the servers that are
+    // running for it.
     let script = format!(
         r#"mkdir -p bin tests/scripts
         cp -R "$0"/{{skips,stack,offline}} tests/scripts

@@ -7,8 +7,8 @@ use testkit::cluster::Database;
 use testkit::load::Load;
 use testkit::seed::Seed;
 
-/// Each round writes to new applications, because a search shows at most 1,000 messages of a chat with the
-/// same word.
+/// Each round writes to new applications, because a search shows at most 1,000 messages of a chat
+/// with the same word.
 const CREATES_PER_ROUND: u64 = 20_000;
 const CREATES_BETWEEN_KILLS: u64 = 200;
 

@@ -1,6 +1,6 @@
-//! Several tenants use every route of the OpenAPI document with tokens, keys, numbers, ids, cursors and idempotency keys of
-//! other tenants. No response contains data of another tenant, and requests for objects of others get the same response
-//! as requests for objects that do not exist.
+//! Several tenants use every route of the OpenAPI document with tokens, keys, numbers, ids, cursors
+//! and idempotency keys of other tenants. No response contains data of another tenant, and requests
+//! for objects of others get the same response as requests for objects that do not exist.
 
 use futures::{StreamExt, stream};
 use reqwest::Method;
@@ -211,7 +211,8 @@ async fn attempt(client: &Client, (method, template): &Operation<'_>, at: Target
     }
 }
 
-/// Status, body and headers of a response, without what differs in every response, such as the request id.
+/// Status, body and headers of a response, without what differs in every response, such as the
+/// request id.
 fn without_unique_parts(response: &Response) -> (u16, Value, Vec<(String, String)>) {
     let mut body = response.body.clone();
     if let Some(fields) = body.as_object_mut() {
@@ -435,7 +436,8 @@ async fn cursors_of_administrators_give_no_access(admin: &Client, tenants: &[Ten
     }
 }
 
-/// The same idempotency key and the same body from every tenant create one message for each of them.
+/// The same idempotency key and the same body from every tenant create one message for each of
+/// them.
 async fn idempotency_keys_are_separate_for_each_tenant(tenants: &[Tenant]) {
     let mut ids = Vec::new();
     for tenant in tenants {

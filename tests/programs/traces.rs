@@ -1,4 +1,5 @@
-//! A trace contains a request and the batches that process its commands. No program waits for the trace collector.
+//! A trace contains a request and the batches that process its commands. No program waits for the
+//! trace collector.
 
 use rand::RngExt;
 use reqwest::Method;
@@ -81,7 +82,8 @@ async fn a_request_and_the_batches_that_it_causes_are_one_trace() {
     };
     let client = Client::new(&cluster.addresses()).await;
     let chat = client.create_chat().await;
-    // These requests are not traced: the first has no `traceparent`, and that of the second is not sampled.
+    // These requests are not traced: the first has no `traceparent`, and that of the second is not
+    // sampled.
     send_message(&client, &chat, "untraced-1", None).await;
     let untraced = CallerSpan::new().traceparent(false);
     send_message(&client, &chat, "untraced-2", Some(&untraced)).await;

@@ -9,8 +9,8 @@ use testkit::program::{Program, command};
 use testkit::seed::Seed;
 pub(crate) use testkit::writers::{CLIENTS, PAUSE, Size, Writers, judge, summary};
 
-/// A kill leaves up to one block of numbers unused in each chat. The blocks are small, because each unused number is read
-/// at the end.
+/// A kill leaves up to one block of numbers unused in each chat. The blocks are small, because each
+/// unused number is read at the end.
 const SETTINGS: [(&str, &str); 1] = [("CHAT_NUMBER_BLOCK", "64")];
 
 /// `chat-standalone`, with clients that use it.
@@ -54,7 +54,8 @@ impl StandaloneUnderLoad {
         child.wait().expect("a child can be waited for");
     }
 
-    /// Sends SIGTERM while requests are in flight. Panics unless the program ends in time and with status 0.
+    /// Sends SIGTERM while requests are in flight. Panics unless the program ends in time and with
+    /// status 0.
     pub(crate) async fn stop(&mut self) {
         self.program.terminate();
         let (status, took) = self.program.ended().await;
@@ -76,7 +77,8 @@ impl StandaloneUnderLoad {
         self.writers.set_client(Some(self.client.clone()));
     }
 
-    /// Waits for the clients to be done. Returns the running program, a client for it, and the recorded history.
+    /// Waits for the clients to be done. Returns the running program, a client for it, and the
+    /// recorded history.
     pub(crate) async fn finish(self) -> (Program, Client, Vec<Operation>) {
         let history = self.writers.finish().await;
         (self.program, self.client, history)

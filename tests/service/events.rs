@@ -50,7 +50,8 @@ impl EventStream {
         }
     }
 
-    /// The id, name and data of the next event, checked against the document. A missing id is empty. `None`: the stream has ended.
+    /// The id, name and data of the next event, checked against the document. A missing id is
+    /// empty. `None`: the stream has ended.
     pub(crate) async fn next(&mut self) -> Option<[String; 3]> {
         while !self.received.contains("\n\n") {
             let chunk = timeout(TIMEOUT, self.body.next()).await.unwrap()?;
@@ -81,8 +82,8 @@ fn events(page: &Response) -> Vec<(&str, &Value)> {
         .collect()
 }
 
-/// All events after this id, and the id to continue with. A page contains what this process has read already, but it is
-/// empty only if there is nothing more.
+/// All events after this id, and the id to continue with. A page contains what this process has
+/// read already, but it is empty only if there is nothing more.
 async fn all_events(system: &System, path: &str, after: &str) -> (Vec<(String, Value)>, String) {
     let (mut all, mut next) = (Vec::new(), after.to_owned());
     loop {

@@ -304,7 +304,8 @@ async fn a_chat_refuses_messages_after_a_deletion_whose_outcome_was_unknown() {
     eventually(TIMEOUT, send, |response| response.status == 410).await;
 }
 
-/// A queue that does not respond until the test notifies `confirm`. With `slots`, it has only these.
+/// A queue that does not respond until the test notifies `confirm`. With `slots`, it has only
+/// these.
 #[derive(Clone, Default)]
 struct SilentQueue {
     slots: Option<Arc<Semaphore>>,
@@ -488,7 +489,8 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
     let delete = request(Method::DELETE, &message);
     let deleted = send_without_workers(delete).await.expect(202);
     assert_eq!(deleted.body["status"], "processing");
-    // The workers return. The commands are delivered in another order, and the delete is still missing.
+    // The workers return. The commands are delivered in another order, and the delete is still
+    // missing.
     queue.0.lock().unwrap().truncate(2);
     queue.0.lock().unwrap().reverse();
     store_commands().await;

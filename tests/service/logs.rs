@@ -40,10 +40,12 @@ impl Lines {
     }
 }
 
-/// Captures everything that this thread logs from now on, down to level debug. A test runs on one thread.
+/// Captures everything that this thread logs from now on, down to level debug. A test runs on one
+/// thread.
 ///
-/// The second subscriber captures nothing. While there is only one, `tracing` decides whether a log statement is needed by the
-/// subscriber of the thread that reaches it first. The threads of other tests have none, which would turn it off for all.
+/// The second subscriber captures nothing. While there is only one, `tracing` decides whether a log
+/// statement is needed by the subscriber of the thread that reaches it first. The threads of other
+/// tests have none, which would turn it off for all.
 fn capture_logs() -> (Lines, (DefaultGuard, Dispatch)) {
     let lines = Lines::default();
     let writer = lines.clone();

@@ -124,7 +124,8 @@ async fn after_a_stop_the_next_response_closes_a_keep_alive_connection() {
 async fn http_2_is_served_on_the_same_port() {
     let server = start_server(10).await;
     let mut stream = server.connect().await;
-    // The connection preface and an empty SETTINGS frame (RFC 9113, 3.4); the server replies with its own SETTINGS.
+    // The connection preface and an empty SETTINGS frame (RFC 9113, 3.4); the server replies with
+    // its own SETTINGS.
     stream
         .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0")
         .await
@@ -176,7 +177,8 @@ async fn http2_client(server: &TestServer) -> TcpStream {
     let request = [
         // The connection preface and an empty SETTINGS frame (RFC 9113, 3.4).
         &b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"[..],
-        // HEADERS that end stream 1: GET, http, and the path and the authority as literals (RFC 7541, 6).
+        // HEADERS that end stream 1: GET, http, and the path and the authority as literals (RFC
+        // 7541, 6).
         b"\0\0\x1c\x01\x05\0\0\0\x01\x82\x86\x04\x0d/applications\x01\x09localhost",
     ]
     .concat();
@@ -270,7 +272,8 @@ async fn a_client_that_does_not_read_responses_is_disconnected() {
     })
     .await;
     let mut client = server.connect().await;
-    // The responses fill the buffers of both sockets, and the requests those of the other direction.
+    // The responses fill the buffers of both sockets, and the requests those of the other
+    // direction.
     let requests = GET.replace("/applications", "/openapi.json").repeat(100);
     while client.write_all(requests.as_bytes()).await.is_ok() {}
 }
@@ -293,7 +296,8 @@ async fn a_body_that_is_too_large_is_refused_while_it_is_being_sent() {
     assert!(!response.contains("connection: close"), "{response}");
 }
 
-/// Panics if the response lets the client send another request, but the server does not answer that one.
+/// Panics if the response lets the client send another request, but the server does not answer that
+/// one.
 async fn expect_usable_or_announced(stream: &mut TcpStream, response: &str) {
     if response.contains("\r\nconnection: close\r\n") {
         return expect_closed(stream).await;
@@ -328,7 +332,8 @@ async fn a_response_that_is_ready_before_the_body_leaves_the_connection_usable_o
     ] {
         let mut stream = server.connect().await;
         send(&mut stream, &head).await;
-        // A client that is slower than the server. The test also passes if the response comes later.
+        // A client that is slower than the server. The test also passes if the response comes
+        // later.
         let _ = timeout(Duration::from_millis(50), stream.peek(&mut [0])).await;
         // This fails if the server has closed the connection.
         let _ = stream.write_all(body.as_bytes()).await;
@@ -394,7 +399,8 @@ async fn a_slow_body_gets_a_timeout_response_and_a_slow_head_a_disconnect() {
         assert!(matches!(read, Ok(Err(_))), "it is not closed: {read:?}");
     }
     assert!(started.elapsed() < Duration::from_secs(15));
-    // Proxies keep idle connections for minutes, and HTTP clients open some in advance. Both may send a request at any time.
+    // Proxies keep idle connections for minutes, and HTTP clients open some in advance. Both may
+    // send a request at any time.
     for stream in [&mut idle, &mut silent] {
         send(stream, GET).await;
         assert!(read_response(stream).await.starts_with("HTTP/1.1 200"));
@@ -412,8 +418,8 @@ async fn a_stop_finishes_requests_in_flight_and_accepts_no_connections() {
     let body = "{\"name\":\"a\"}";
     send(&mut busy, &post("/applications", body.len())).await;
     send(&mut busy, &body[..5]).await;
-    // Connections are accepted in order, so a response to a later one shows that the server has accepted
-    // `busy`.
+    // Connections are accepted in order, so a response to a later one shows that the server has
+    // accepted `busy`.
     let mut probe = server.connect().await;
     send(&mut probe, GET).await;
     read_response(&mut probe).await;

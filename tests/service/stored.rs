@@ -102,7 +102,8 @@ async fn a_damaged_chat_is_left_out_of_lists_and_affects_no_other() {
         let system = &system;
         async move { system.post(&path, json!({ "content": "a" })).await.status }
     };
-    // A message is stored without reading the row of its chat, so even the damaged chat accepts messages.
+    // A message is stored without reading the row of its chat, so even the damaged chat accepts
+    // messages.
     let statuses = futures::future::join_all((0..60).map(|n| send(n % 3 + 1))).await;
     assert_eq!(statuses, [201; 60]);
 }

@@ -10,7 +10,8 @@ pub struct Addresses {
     pub admins: Vec<String>,
     /// `None`: the system runs without keys.
     pub admin_key: Option<String>,
-    /// The queues between the processes. `None`: a single process, which stores everything before it responds.
+    /// The queues between the processes. `None`: a single process, which stores everything before
+    /// it responds.
     pub queues: Option<Queues>,
 }
 

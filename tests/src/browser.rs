@@ -1,4 +1,5 @@
-//! Debian's Chromium without a window, controlled by the WebDriver protocol (<https://www.w3.org/TR/webdriver2/>).
+//! Debian's Chromium without a window, controlled by the WebDriver protocol
+//! (<https://www.w3.org/TR/webdriver2/>).
 
 use crate::eventually::eventually;
 use crate::process::Process;
@@ -63,7 +64,8 @@ impl Chromium {
         let arguments = [
             "--headless=new",
             "--window-size=1100,800",
-            // Chromium refuses to run as root with its sandbox, and containers have little shared memory.
+            // Chromium refuses to run as root with its sandbox, and containers have little shared
+            // memory.
             "--no-sandbox",
             "--disable-dev-shm-usage",
             // The browser ends together with the driver.

@@ -1,9 +1,10 @@
 //! Checks a history of operations against the final state of the system, like Jepsen's checkers.
 //!
-//! Clients record each operation with its times and its result. Then the faults end, the system comes to
-//! rest, and its whole state is read over HTTP. The checker does not depend on the implementation. An
-//! operation with an unknown result may have been executed once or not at all; a refused operation must have
-//! had no effect. Every anomaly is reported with the guarantee that it violates.
+//! Clients record each operation with its times and its result. Then the faults end, the system
+//! comes to rest, and its whole state is read over HTTP. The checker does not depend on the
+//! implementation. An operation with an unknown result may have been executed once or not at all; a
+//! refused operation must have had no effect. Every anomaly is reported with the guarantee that it
+//! violates.
 
 mod counts;
 mod creations;
@@ -43,7 +44,8 @@ pub enum Guarantee {
     Applications,
     /// A refused request leaves no row.
     DefiniteErrors,
-    /// An accepted number is never unknown to a reader, and no client reads an older revision after a newer one.
+    /// An accepted number is never unknown to a reader, and no client reads an older revision after
+    /// a newer one.
     ReadYourWrites,
 }
 
@@ -86,8 +88,8 @@ impl fmt::Display for Anomaly {
 /// Expectations that depend on how the system is deployed.
 #[derive(Clone, Copy, Debug)]
 pub struct Expectations {
-    /// Creates are accepted after their commit, so counts include them immediately. Otherwise a worker stores
-    /// them later.
+    /// Creates are accepted after their commit, so counts include them immediately. Otherwise a
+    /// worker stores them later.
     pub stored_on_accept: bool,
 }
 

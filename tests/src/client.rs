@@ -20,7 +20,8 @@ use std::time::Duration;
 
 /// Timeout of a request. Longer than the server's own, so that its 504 arrives.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// How long an unused connection stays open. A program that stops waits up to a second for the clients of such connections.
+/// How long an unused connection stays open. A program that stops waits up to a second for the
+/// clients of such connections.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Time for workers and the index to catch up, on a machine that is busy with other tests.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -111,8 +112,8 @@ impl Client {
         responses
     }
 
-    /// The number of messages in each queue. Empty for a single process, which has no queues. `None` while
-    /// RabbitMQ does not report the number of every queue.
+    /// The number of messages in each queue. Empty for a single process, which has no queues.
+    /// `None` while RabbitMQ does not report the number of every queue.
     pub async fn depths(&self) -> Option<BTreeMap<String, u64>> {
         match &self.addresses.queues {
             Some(queues) => queues.depths(&self.http).await,
@@ -158,8 +159,8 @@ impl Client {
         self.call(Method::GET, path).send().await
     }
 
-    /// Like `get`, but retries after a 503, as clients should. Only for searches: other reads of a system at
-    /// rest must succeed immediately.
+    /// Like `get`, but retries after a 503, as clients should. Only for searches: other reads of a
+    /// system at rest must succeed immediately.
     pub async fn read(&self, path: &str) -> Response {
         self.get_until(path, |read| read.status != 503).await
     }

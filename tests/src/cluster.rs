@@ -1,7 +1,8 @@
-//! Runs a cluster as child processes on shared servers: `chat-api`, workers of each role, and upkeep.
+//! Runs a cluster as child processes on shared servers: `chat-api`, workers of each role, and
+//! upkeep.
 //!
-//! Each cluster has its own namespace on the servers, which is removed with it. If a test fails, the logs are
-//! kept and their directory is printed.
+//! Each cluster has its own namespace on the servers, which is removed with it. If a test fails,
+//! the logs are kept and their directory is printed.
 
 mod member;
 mod namespace;
@@ -35,8 +36,8 @@ pub struct Size {
 
 /// How long a process may take to stop. A worker first finishes what was delivered to it.
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
-/// Time until all accepted commands are stored and all missing numbers are explained. On a busy machine,
-/// RabbitMQ's statistics can be more than a minute old.
+/// Time until all accepted commands are stored and all missing numbers are explained. On a busy
+/// machine, RabbitMQ's statistics can be more than a minute old.
 const EXPLAIN_DEADLINE: Duration = Duration::from_secs(300);
 
 /// Killed when dropped.
@@ -50,8 +51,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a cluster without authentication. Returns once every process is ready. `None`, with a printed
-    /// notice, if there are no servers.
+    /// Starts a cluster without authentication. Returns once every process is ready. `None`, with a
+    /// printed notice, if there are no servers.
     pub async fn start(database: Database, size: Size) -> Option<Self> {
         Self::start_with(database, size, &[]).await
     }
@@ -64,8 +65,9 @@ impl Cluster {
         Some(cluster)
     }
 
-    /// Every request needs a key. APIs export traces to the collector `api_collector`, all other processes to
-    /// `worker_collector`. Only the `traceparent` of a request decides whether it is traced.
+    /// Every request needs a key. APIs export traces to the collector `api_collector`, all other
+    /// processes to `worker_collector`. Only the `traceparent` of a request decides whether it is
+    /// traced.
     pub async fn start_traced(
         database: Database,
         size: Size,
@@ -207,7 +209,8 @@ impl Cluster {
         }
     }
 
-    /// The indices of all processes with these roles. A process keeps its index when it is restarted.
+    /// The indices of all processes with these roles. A process keeps its index when it is
+    /// restarted.
     pub fn members(&self, roles: &[Role]) -> Vec<usize> {
         let members = self.members.iter().enumerate();
         let of_roles = members.filter(|(_, member)| roles.contains(&member.role));
@@ -221,8 +224,8 @@ impl Cluster {
         running.map(|member| member.process().log()).collect()
     }
 
-    /// The settings that all programs share, and the name of the virtual host, which is also the prefix of
-    /// Redis keys and search indices.
+    /// The settings that all programs share, and the name of the virtual host, which is also the
+    /// prefix of Redis keys and search indices.
     pub fn settings(&self) -> (&[(String, String)], &str) {
         (&self.settings, self.namespace.vhost())
     }
@@ -293,7 +296,8 @@ impl Cluster {
     pub async fn explain_numbers(&self) {
         let deadline = Instant::now() + EXPLAIN_DEADLINE;
         loop {
-            // Each pass explains numbers up to the watermark of the previous pass, and sets a new watermark.
+            // Each pass explains numbers up to the watermark of the previous pass, and sets a new
+            // watermark.
             self.run(&["reconcile"]).await;
             let waiting = self.namespace.end_grace().await;
             if waiting == 0 {
@@ -321,8 +325,9 @@ impl Cluster {
         self.namespace.wipe_redis().await;
     }
 
-    /// The ids of all messages that workers have received, once for each time. Leaves out queues of which a batch was not
-    /// processed completely because a server did not respond: a worker that stops then returns it.
+    /// The ids of all messages that workers have received, once for each time. Leaves out queues of
+    /// which a batch was not processed completely because a server did not respond: a worker that
+    /// stops then returns it.
     pub fn received(&self) -> Vec<String> {
         let logs = self.members.iter().map(|member| member.process().log());
         let logs: String = logs.collect();
@@ -343,7 +348,8 @@ impl Cluster {
             .collect()
     }
 
-    /// Runs a command of `chat-worker` that ends by itself, and returns its output. Panics unless it succeeds.
+    /// Runs a command of `chat-worker` that ends by itself, and returns its output. Panics unless
+    /// it succeeds.
     pub async fn run(&self, arguments: &[&str]) -> String {
         let (code, output, log) = self.exit_code_of(arguments, &[]).await;
         assert_eq!(code, Some(0), "{arguments:?}: {output}\n{log}");

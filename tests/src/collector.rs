@@ -1,5 +1,5 @@
-//! A trace collector inside the test. It receives OTLP over HTTP (protobuf) from clients that send its key,
-//! and keeps all spans.
+//! A trace collector inside the test. It receives OTLP over HTTP (protobuf) from clients that send
+//! its key, and keeps all spans.
 
 use axum::Router;
 use axum::body::Bytes;

@@ -1,6 +1,6 @@
-//! Checks responses against the OpenAPI document that the system itself serves, as strictly as the document
-//! allows: a status, a header or a field that it does not describe is a fault, and so is an error that is
-//! not problem details (RFC 9457).
+//! Checks responses against the OpenAPI document that the system itself serves, as strictly as the
+//! document allows: a status, a header or a field that it does not describe is a fault, and so is
+//! an error that is not problem details (RFC 9457).
 
 use crate::response::Response;
 use jsonschema::Validator;
@@ -158,8 +158,8 @@ impl Contract {
         }
     }
 
-    /// The route of a path, with or without `/api/v1`, and with `/apps` or `/applications`. A literal segment
-    /// is a better match than a parameter.
+    /// The route of a path, with or without `/api/v1`, and with `/apps` or `/applications`. A
+    /// literal segment is a better match than a parameter.
     fn route_of(&self, path: &str) -> Option<&Route> {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let is_search = query

@@ -71,7 +71,8 @@ pub fn queries() -> Vec<PanelQuery> {
     queries
 }
 
-/// The metrics of ChatSystem's programs in an expression. Names with a colon belong to recording rules.
+/// The metrics of ChatSystem's programs in an expression. Names with a colon belong to recording
+/// rules.
 pub fn metrics_in(expression: &str) -> impl Iterator<Item = &str> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
     let names = expression.split(move |c| !is_name(c));

@@ -1,15 +1,18 @@
-//! Polls for a state that the system reaches by itself, up to a deadline, instead of sleeping for a fixed time.
+//! Polls for a state that the system reaches by itself, up to a deadline, instead of sleeping for a
+//! fixed time.
 
 use std::fmt::Debug;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The shortest and the longest pause between two polls. Within these bounds, the pause is `PAUSE_FACTOR` times as long
-/// as the last poll took, so that polling uses little CPU time: a kubectl takes 100 ms.
+/// The shortest and the longest pause between two polls. Within these bounds, the pause is
+/// `PAUSE_FACTOR` times as long as the last poll took, so that polling uses little CPU time: a
+/// kubectl takes 100 ms.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 const PAUSE_FACTOR: u32 = 9;
 
-/// Calls `poll` until `condition` accepts the value, and returns it. Panics with the last value after `timeout`.
+/// Calls `poll` until `condition` accepts the value, and returns it. Panics with the last value
+/// after `timeout`.
 #[track_caller]
 pub fn eventually<T: Debug, F: Future<Output = T>>(
     timeout: Duration,

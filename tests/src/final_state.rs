@@ -18,8 +18,8 @@ const MAX_HITS: u64 = 1_000;
 /// Time for the index to catch up after a kill has left it far behind.
 const INDEX_DEADLINE: Duration = Duration::from_secs(60);
 
-/// Reads the final state of every scope in the history. Messages are searched for by their last words; no
-/// such word may be in more than 1,000 messages of a chat.
+/// Reads the final state of every scope in the history. Messages are searched for by their last
+/// words; no such word may be in more than 1,000 messages of a chat.
 pub async fn read_final_state(client: &Client, history: &[Operation]) -> FinalState {
     let mut recorded: BTreeMap<&Scope, RecordedScope> = BTreeMap::new();
     for op in history {
@@ -78,7 +78,8 @@ async fn read_scope(client: &Client, scope: &Scope, recorded: RecordedScope<'_>)
     let (resolutions, mut gaps) = resolve_numbers(client, scope, numbers).await;
     let mut search_hits = None;
     if scope.chat.is_some() {
-        // Only chats have a list of gaps. Gaps between the chats of an application are known from the resolutions.
+        // Only chats have a list of gaps. Gaps between the chats of an application are known from
+        // the resolutions.
         gaps = read_gaps(client, scope).await;
         search_hits = Some(search_until_all_are_found(client, scope, &words, &rows).await);
     }
@@ -158,15 +159,16 @@ async fn read_gaps(client: &Client, scope: &Scope) -> Vec<Gap> {
     gaps.iter().map(gap).collect()
 }
 
-/// Searches until every row is found or `INDEX_DEADLINE` has passed, because after a start the index is
-/// repaired in the background. The checker reports rows that are still not found.
+/// Searches until every row is found or `INDEX_DEADLINE` has passed, because after a start the
+/// index is repaired in the background. The checker reports rows that are still not found.
 async fn search_until_all_are_found(
     client: &Client,
     scope: &Scope,
     words: &BTreeSet<&str>,
     rows: &BTreeMap<u64, Row>,
 ) -> BTreeSet<u64> {
-    // The words of the writers differ only in the number at their end. A search without it finds the messages of all.
+    // The words of the writers differ only in the number at their end. A search without it finds
+    // the messages of all.
     let words: BTreeSet<&str> = if rows.len() as u64 <= MAX_HITS {
         words
             .iter()

@@ -1,5 +1,5 @@
-//! Stops a program in the middle of a transaction, so that it can be killed there: the test locks a row that
-//! the program's next statement needs. Only for MySQL.
+//! Stops a program in the middle of a transaction, so that it can be killed there: the test locks a
+//! row that the program's next statement needs. Only for MySQL.
 
 use crate::eventually::eventually;
 use sqlx::mysql::MySqlRow;
@@ -17,17 +17,19 @@ pub enum Gate {
     InsertingPoison,
     /// A worker has written its rows, and has not committed yet.
     Written,
-    /// A worker has logged its changes, which blocks all other writers of these applications, and has not committed yet.
+    /// A worker has logged its changes, which blocks all other writers of these applications, and
+    /// has not committed yet.
     Logged,
-    /// A fold has added to the counts, and is about to delete the ledger rows that are now included.
+    /// A fold has added to the counts, and is about to delete the ledger rows that are now
+    /// included.
     Added,
     /// A `chat-api` is about to reserve numbers.
     Reserving,
 }
 
 impl Gate {
-    /// The event and the condition of the trigger that reads a row of `gates`. `None`: the gate has no trigger,
-    /// but locks rows that the program itself uses.
+    /// The event and the condition of the trigger that reads a row of `gates`. `None`: the gate has
+    /// no trigger, but locks rows that the program itself uses.
     fn trigger(self) -> Option<(&'static str, String)> {
         let always = "TRUE".to_owned();
         match self {
@@ -151,8 +153,8 @@ impl Gates {
             .is_empty()
     }
 
-    /// Closes all connections that wait at this gate. This is for killed programs: MySQL does not notice that a
-    /// client has disconnected while its statement waits for a lock.
+    /// Closes all connections that wait at this gate. This is for killed programs: MySQL does not
+    /// notice that a client has disconnected while its statement waits for a lock.
     pub async fn kill_waiting_connections(&mut self, gate: Gate) {
         for connection in waiting_connections(&mut self.observer, gate).await {
             // The connection may have ended by itself.

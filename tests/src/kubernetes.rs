@@ -1,4 +1,5 @@
-//! A system on the Kubernetes cluster of `make cluster-up`, managed with kubectl and helm, like a user does.
+//! A system on the Kubernetes cluster of `make cluster-up`, managed with kubectl and helm, like a
+//! user does.
 
 mod children;
 mod install;
@@ -31,8 +32,8 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub const NEXT_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-next");
 /// Longer than the grace period after which a missing number is explained.
 const GRACE_SECONDS: u32 = 3_600;
-/// Four passes are usually enough: the first explains the numbers that an earlier one marked, the second marks the
-/// rest, the third explains them, and the fourth finds no more numbers.
+/// Four passes are usually enough: the first explains the numbers that an earlier one marked, the
+/// second marks the rest, the third explains them, and the fourth finds no more numbers.
 const MAX_PASSES: u32 = 6;
 
 const CONDITION_MET: &str = "the condition accepts only `Ok`";
@@ -63,7 +64,8 @@ impl System {
         &self.addresses
     }
 
-    /// Runs kubectl in the system's namespace, and returns its output. Panics with its error message if it fails.
+    /// Runs kubectl in the system's namespace, and returns its output. Panics with its error
+    /// message if it fails.
     #[track_caller]
     pub fn kubectl(&self, arguments: &[&str]) -> String {
         self.kubectl_with("", arguments)
@@ -129,7 +131,8 @@ impl System {
         self.kubectl_with(&object.to_string(), &["apply", "--filename=-"]);
     }
 
-    /// Waits until a condition of the `ChatSystem` has this reason. Returns the reason and the message.
+    /// Waits until a condition of the `ChatSystem` has this reason. Returns the reason and the
+    /// message.
     pub async fn wait_for_condition(&self, condition: &str, reason: &str) -> String {
         let path = format!(
             "jsonpath={{range .status.conditions[?(@.type==\"{condition}\")]}}{{.reason}}: {{.message}}{{end}}"
@@ -168,8 +171,8 @@ impl System {
         self.kubectl(&["patch", "secret", name, "--patch", &patch]);
     }
 
-    /// Makes the operator reconcile the system completely, by changing an annotation. It then reads the Secrets, which it
-    /// otherwise does once a minute.
+    /// Makes the operator reconcile the system completely, by changing an annotation. It then reads
+    /// the Secrets, which it otherwise does once a minute.
     pub fn trigger_reconcile(&self) {
         let version = "--output=jsonpath={.metadata.resourceVersion}";
         let version = self.kubectl(&["get", "chatsystem/acme", version]);
@@ -193,7 +196,8 @@ impl System {
         output.expect(CONDITION_MET)
     }
 
-    /// Deletes the whole system except its servers, and creates it again with the same specification.
+    /// Deletes the whole system except its servers, and creates it again with the same
+    /// specification.
     pub async fn recreate(&self) {
         let signing_key = || self.secret_value("acme-signing-key", "key");
         let before = signing_key();
@@ -258,7 +262,8 @@ impl System {
     pub async fn explain_numbers(&self) {
         for _ in 0..MAX_PASSES {
             self.run_job("acme-explains", "acme-reconcile");
-            // Each pass explains numbers up to the watermark of the previous pass, and sets a new watermark.
+            // Each pass explains numbers up to the watermark of the previous pass, and sets a new
+            // watermark.
             let unexplained = self.sql(&format!(
                 "UPDATE gap_watermarks SET seen_at = seen_at - {GRACE_SECONDS}000 WHERE seen_at IS NOT NULL; SELECT ROW_COUNT()"
             ));
@@ -319,7 +324,8 @@ pub fn run(command: &mut Command, input: &str) -> Result<String, String> {
     // Other tasks of the runtime continue while this one waits for the program.
     let output = tokio::task::block_in_place(|| {
         let mut stdin = child.stdin.take().expect("it is piped");
-        // A program that fails early does not read all of its input. Its own error message is more useful than this one.
+        // A program that fails early does not read all of its input. Its own error message is more
+        // useful than this one.
         stdin.write_all(input.as_bytes()).ok();
         drop(stdin);
         child.wait_with_output()

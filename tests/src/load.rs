@@ -1,7 +1,7 @@
 //! Clients that create, edit, delete, read and count concurrently, and record the results.
 //!
-//! While the system is down, clients wait. A request in flight when it goes down has an unknown result, and a
-//! create with an idempotency key is retried until its result is certain.
+//! While the system is down, clients wait. A request in flight when it goes down has an unknown
+//! result, and a create with an idempotency key is retried until its result is certain.
 
 use crate::checker::{Invocation, Operation, OperationResult, Scope};
 use crate::client::{Call, Client};
@@ -57,7 +57,8 @@ impl Load {
         Self { hang_ups, ..self }
     }
 
-    /// Clients wait this long between two requests. Without a pause they use all available CPU time.
+    /// Clients wait this long between two requests. Without a pause they use all available CPU
+    /// time.
     pub fn with_pause(self, pause: Duration) -> Self {
         Self { pause, ..self }
     }
@@ -176,7 +177,8 @@ pub struct Writer {
     pub current_client: CurrentClient,
     pub client: u32,
     pub rng: SmallRng,
-    /// How long the last request took that was not aborted. The next one is aborted within this time, if at all.
+    /// How long the last request took that was not aborted. The next one is aborted within this
+    /// time, if at all.
     last_duration: Duration,
     written: u64,
     /// Messages of this client that were accepted.
@@ -269,7 +271,8 @@ impl Writer {
                         return number;
                     }
                 }
-                // Not sent, unknown or temporarily refused: the create is retried with the same key.
+                // Not sent, unknown or temporarily refused: the create is retried with the same
+                // key.
                 None
                 | Some(
                     OperationResult::Unknown
@@ -334,7 +337,8 @@ impl Writer {
         format!("u{client}x{written} writer{client}")
     }
 
-    /// Waits until the system is up, sends a request and records its result. `None`: the request was never sent.
+    /// Waits until the system is up, sends a request and records its result. `None`: the request
+    /// was never sent.
     async fn send(
         &mut self,
         scope: &Scope,

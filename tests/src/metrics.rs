@@ -27,7 +27,8 @@ impl Metrics {
         }
     }
 
-    /// Sum over all processes and labels. Panics if the metric does not exist, so that a renamed one is noticed.
+    /// Sum over all processes and labels. Panics if the metric does not exist, so that a renamed
+    /// one is noticed.
     pub fn sum(&self, name: &str) -> f64 {
         let mut values = self.series(name).peekable();
         assert!(values.peek().is_some(), "the metric {name} does not exist");
@@ -73,7 +74,8 @@ fn queues_are_empty(depths: &BTreeMap<String, u64>) -> bool {
     work_queues.all(|(_, depth)| *depth == 0)
 }
 
-/// Like `wait_until_idle`, but checks only the queues, because the metrics of processes in pods cannot be reached from here.
+/// Like `wait_until_idle`, but checks only the queues, because the metrics of processes in pods
+/// cannot be reached from here.
 #[track_caller]
 pub fn wait_for_empty_queues(client: &Client, timeout: Duration) -> impl Future<Output = ()> {
     let idle_since = Cell::new(None);
@@ -100,8 +102,8 @@ pub fn wait_for_empty_queues(client: &Client, timeout: Duration) -> impl Future<
 /// dead letters, or if a count was wrong.
 #[track_caller]
 pub fn wait_until_idle(client: &Client, timeout: Duration) -> impl Future<Output = ()> {
-    // The statistics of the queues are up to `LAG` old, and not all of the same time. Therefore they must show no
-    // work for that long.
+    // The statistics of the queues are up to `LAG` old, and not all of the same time. Therefore
+    // they must show no work for that long.
     let lag = if client.stores_on_accept() {
         Duration::ZERO
     } else {

@@ -17,8 +17,9 @@ pub struct PrivateServer {
 }
 
 impl PrivateServer {
-    /// Starts a server of the same kind as the shared one whose address is in the environment variable `name`.
-    /// Prints `SKIPPED` and returns `None` if tests have no servers, or if `serve` does not work here.
+    /// Starts a server of the same kind as the shared one whose address is in the environment
+    /// variable `name`. Prints `SKIPPED` and returns `None` if tests have no servers, or if `serve`
+    /// does not work here.
     pub async fn start(name: &str) -> Option<Self> {
         Self::start_with(name, &[]).await
     }

@@ -1,7 +1,7 @@
 //! Runs a program of this project as a child process: finds, starts, stops, pauses or kills it.
 //!
-//! The programs must be in the directory of the test or program that starts them (`target/<profile>`), or above it.
-//! `make programs` builds them.
+//! The programs must be in the directory of the test or program that starts them
+//! (`target/<profile>`), or above it. `make programs` builds them.
 
 use crate::eventually::eventually;
 use serde_json::Value;
@@ -69,7 +69,8 @@ impl Process {
         assert!(status.is_ok_and(|status| status.success()), "{kill}");
     }
 
-    /// Waits until the process has logged the address at which it listens in this JSON field. Returns the URL.
+    /// Waits until the process has logged the address at which it listens in this JSON field.
+    /// Returns the URL.
     pub async fn url(&self, field: &str) -> String {
         let url = async || {
             let log = self.log();
@@ -93,7 +94,8 @@ impl Process {
         self.child.try_wait().expect("a child can be waited for")
     }
 
-    /// Waits for the process to end. Returns its status and how long that took. Panics after `timeout`.
+    /// Waits for the process to end. Returns its status and how long that took. Panics after
+    /// `timeout`.
     pub async fn ended(&mut self, timeout: Duration) -> (ExitStatus, Duration) {
         let start = Instant::now();
         loop {

@@ -19,7 +19,8 @@ pub struct Program {
 }
 
 impl Program {
-    /// Starts the program on the loopback interface, without authentication. Returns once it answers.
+    /// Starts the program on the loopback interface, without authentication. Returns once it
+    /// answers.
     pub async fn start(data_dir: &Path) -> Self {
         Self::start_with(data_dir, &[]).await
     }
@@ -64,7 +65,8 @@ impl Program {
         self.process.resume();
     }
 
-    /// Waits for the program to end. Returns its status and how long that took. Panics after `STOP_DEADLINE`.
+    /// Waits for the program to end. Returns its status and how long that took. Panics after
+    /// `STOP_DEADLINE`.
     pub async fn ended(&mut self) -> (ExitStatus, Duration) {
         self.process.ended(STOP_DEADLINE).await
     }

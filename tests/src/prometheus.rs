@@ -87,7 +87,8 @@ impl Prometheus {
         async { drop(firing.await) }
     }
 
-    /// Checks that an invalid command raises an alert, and another one as long as it is in the queue of dead letters.
+    /// Checks that an invalid command raises an alert, and another one as long as it is in the
+    /// queue of dead letters.
     pub async fn check_dead_letter_alerts(&self, queues: &Queues) {
         let invalid = Message {
             routing_key: "chat.messages".to_owned(),
@@ -103,8 +104,8 @@ impl Prometheus {
         self.wait_until_resolved("ChatDeadLetters").await;
     }
 
-    /// Waits until every panel and every recording rule returns data, every metric of an alert exists, and
-    /// every rule can be evaluated. The entries of `absent` must have no data.
+    /// Waits until every panel and every recording rule returns data, every metric of an alert
+    /// exists, and every rule can be evaluated. The entries of `absent` must have no data.
     pub async fn wait_for_all_data(&self, absent: &[Absent]) {
         eventually(DATA_TIMEOUT, || self.faults(absent), Vec::is_empty).await;
     }
@@ -142,7 +143,8 @@ impl Prometheus {
     }
 }
 
-/// All expressions that must have data, by name: the queries of panels, recording rules, and the metrics of alerts.
+/// All expressions that must have data, by name: the queries of panels, recording rules, and the
+/// metrics of alerts.
 fn expressions(rules: &[Value]) -> BTreeSet<(String, String)> {
     let panels = queries()
         .into_iter()

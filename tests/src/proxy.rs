@@ -1,5 +1,5 @@
-//! A proxy between a program and a server. It can hold back data in one direction, so that the program waits
-//! at a known step and can be killed there.
+//! A proxy between a program and a server. It can hold back data in one direction, so that the
+//! program waits at a known step and can be killed there.
 
 use crate::eventually::eventually;
 use std::cell::Cell;
@@ -20,15 +20,16 @@ pub const ACK: &[u8] = &[0, 60, 0, 80];
 pub enum Hold {
     ToServer,
     ToClient,
-    /// Data to the server, but only on connections that consume. Connections that only publish are not affected.
+    /// Data to the server, but only on connections that consume. Connections that only publish are
+    /// not affected.
     ByConsumer,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct State {
     hold: Option<Hold>,
-    /// Incremented by `cut` and `silence`. Connections of earlier generations end, and the data that is held back on them is
-    /// discarded.
+    /// Incremented by `cut` and `silence`. Connections of earlier generations end, and the data
+    /// that is held back on them is discarded.
     generation: u64,
     /// Whether those connections stay open instead.
     is_silent: bool,
@@ -75,7 +76,8 @@ impl Proxy {
         }
     }
 
-    /// Forwards new connections to this host and port, for example after the server was started again.
+    /// Forwards new connections to this host and port, for example after the server was started
+    /// again.
     pub fn forward_to(&self, server: &str) {
         server.clone_into(&mut self.server.lock().expect(NO_PANIC));
     }
@@ -105,9 +107,10 @@ impl Proxy {
         eventually(timeout, is_held, |held| *held).await;
     }
 
-    /// Holds back data from now on, and returns once it contains `bytes`. If the first part of a message had
-    /// already passed, its sender waits for the answer and sends nothing more. Therefore, after `MESSAGE_TIME`
-    /// without a match, the rest may pass, and the next message is held back.
+    /// Holds back data from now on, and returns once it contains `bytes`. If the first part of a
+    /// message had already passed, its sender waits for the answer and sends nothing more.
+    /// Therefore, after `MESSAGE_TIME` without a match, the rest may pass, and the next message is
+    /// held back.
     pub async fn reach(&self, hold: Hold, bytes: &[u8], timeout: Duration) {
         self.hold(hold);
         let since = Cell::new(Instant::now());
@@ -128,7 +131,8 @@ impl Proxy {
         self.state.send_modify(|state| state.hold = None);
     }
 
-    /// Closes every connection, and discards the data that was held back. New connections are not held back.
+    /// Closes every connection, and discards the data that was held back. New connections are not
+    /// held back.
     pub fn cut(&self) {
         self.state.send_modify(|state| {
             state.hold = None;
@@ -137,8 +141,9 @@ impl Proxy {
         });
     }
 
-    /// Discards all further data of every connection, but closes none until the proxy is dropped. This happens when a router
-    /// restarts, or when a phone changes its network. New connections work.
+    /// Discards all further data of every connection, but closes none until the proxy is dropped.
+    /// This happens when a router restarts, or when a phone changes its network. New connections
+    /// work.
     pub fn silence(&self) {
         self.state.send_modify(|state| {
             state.hold = None;
@@ -200,7 +205,8 @@ async fn forward(
 }
 
 struct Direction {
-    /// Whether data in this direction is held back. The second argument tells whether the connection consumes.
+    /// Whether data in this direction is held back. The second argument tells whether the
+    /// connection consumes.
     holds: fn(Hold, bool) -> bool,
     state: watch::Receiver<State>,
     held: Arc<Mutex<Vec<u8>>>,

@@ -49,8 +49,8 @@ impl Queues {
         }
     }
 
-    /// The number of messages in each queue, ready or unacknowledged. `None` while RabbitMQ does not report the
-    /// number of every queue.
+    /// The number of messages in each queue, ready or unacknowledged. `None` while RabbitMQ does
+    /// not report the number of every queue.
     pub async fn depths(&self, http: &reqwest::Client) -> Option<BTreeMap<String, u64>> {
         let depth = |queue: QueueStatistics| {
             let depth = queue.messages_ready? + queue.messages_unacknowledged?;
@@ -125,7 +125,8 @@ impl Queues {
         format!("{}/{queue}", self.url)
     }
 
-    /// `None` while RabbitMQ does not answer. Queues for notifications, which belong to one process each, are left out.
+    /// `None` while RabbitMQ does not answer. Queues for notifications, which belong to one process
+    /// each, are left out.
     async fn statistics(&self, http: &reqwest::Client) -> Option<Vec<QueueStatistics>> {
         let columns = "name,messages_ready,messages_unacknowledged,message_stats.redeliver";
         let request = http.get(format!("{}?columns={columns}", self.url));

@@ -59,7 +59,8 @@ impl Response {
         self
     }
 
-    /// The type of the problem details, without its prefix. `None` if the response has no problem details.
+    /// The type of the problem details, without its prefix. `None` if the response has no problem
+    /// details.
     pub fn problem_slug(&self) -> Option<&str> {
         let problem_type = self.body["type"].as_str()?;
         problem_type.strip_prefix("urn:chatsystem:problem:")

@@ -21,7 +21,8 @@ pub const REDIS_TLS: &str = "STACK_REDIS_TLS_URL";
 pub const RABBITMQ_TLS: &str = "STACK_RABBITMQ_TLS_URL";
 pub const CA_FILE: &str = "STACK_CA_FILE";
 
-/// The address in the environment variable `name`. If it is not set, calls `skip` and returns `None`.
+/// The address in the environment variable `name`. If it is not set, calls `skip` and returns
+/// `None`.
 #[expect(
     clippy::disallowed_methods,
     reason = "only tests call this, and these variables are no settings"

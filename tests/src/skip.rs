@@ -1,7 +1,8 @@
 //! Skips a test that needs something that this machine does not have: a server, a program, or root.
 //!
-//! With `FAIL_ON_SKIP=1`, as in CI, the test fails instead. `make test` ends with a summary of all skips (`tests/scripts/skips`).
-//! Call these functions on the thread of the test, whose name identifies the test.
+//! With `FAIL_ON_SKIP=1`, as in CI, the test fails instead. `make test` ends with a summary of all
+//! skips (`tests/scripts/skips`). Call these functions on the thread of the test, whose name
+//! identifies the test.
 
 use std::env;
 use std::fs::OpenOptions;
@@ -11,8 +12,8 @@ use std::process::{Command, Stdio};
 /// The scripts that install programs and start servers without Docker.
 pub(crate) const OFFLINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/offline");
 
-/// Records that this test is skipped; the caller then returns. `need` completes the sentence "3 tests need", and
-/// `why` has the details.
+/// Records that this test is skipped; the caller then returns. `need` completes the sentence "3
+/// tests need", and `why` has the details.
 #[expect(
     clippy::disallowed_methods,
     clippy::print_stderr,
@@ -37,8 +38,8 @@ pub fn skip(need: &str, why: &str) {
     written.expect("the file in SKIP_LOG can be written");
 }
 
-/// Whether these programs are installed. Each is `COMMAND:DEBIAN-PACKAGE`. As root on Debian, missing ones are installed
-/// first. If one is still missing, the test is skipped.
+/// Whether these programs are installed. Each is `COMMAND:DEBIAN-PACKAGE`. As root on Debian,
+/// missing ones are installed first. If one is still missing, the test is skipped.
 #[must_use]
 pub fn require_programs(programs: &[&str]) -> bool {
     let commands = programs.iter().filter_map(|pair| pair.split(':').next());
@@ -47,7 +48,8 @@ pub fn require_programs(programs: &[&str]) -> bool {
     require_success(&need, install.args(programs))
 }
 
-/// Whether `command`, which checks or downloads what the test needs, succeeds. If not, the test is skipped.
+/// Whether `command`, which checks or downloads what the test needs, succeeds. If not, the test is
+/// skipped.
 #[must_use]
 pub fn require_success(need: &str, command: &mut Command) -> bool {
     let why = match command.stdin(Stdio::null()).output() {

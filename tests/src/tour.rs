@@ -1,5 +1,5 @@
-//! Runs the README's tour as it is written, except for the address, the key, and that it waits for the index until the
-//! message is found instead of for a fixed time.
+//! Runs the README's tour as it is written, except for the address, the key, and that it waits for
+//! the index until the message is found instead of for a fixed time.
 
 use crate::skip::require_programs;
 use serde_json::Value;
@@ -18,7 +18,8 @@ done
 /// Sends the key with every request.
 const WITH_KEY: &str = r#"curl() { command curl --header "Authorization: Bearer $KEY" "$@"; }"#;
 
-/// Runs the tour at `base`, such as `http://127.0.0.1:8080`. Panics unless every response is as the README describes it.
+/// Runs the tour at `base`, such as `http://127.0.0.1:8080`. Panics unless every response is as the
+/// README describes it.
 pub async fn run_at(base: &str, key: Option<&str>) {
     if !require_programs(&["curl:curl"]) {
         return;

@@ -10,8 +10,8 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends requests one after the other until the future is dropped. Ignores errors, because tests break the system
-/// at the same time.
+/// Sends requests one after the other until the future is dropped. Ignores errors, because tests
+/// break the system at the same time.
 pub async fn send_traffic(client: Client) {
     let application = new_application(&client).await;
     let messages = format!("{application}/chats/1/messages");

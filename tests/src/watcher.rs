@@ -1,5 +1,6 @@
-//! A client that follows the events of an application, through kills and restarts, and keeps a copy of its chats and
-//! messages. It checks that no change is missing or repeated, and that the copy equals what the API returns in the end.
+//! A client that follows the events of an application, through kills and restarts, and keeps a copy
+//! of its chats and messages. It checks that no change is missing or repeated, and that the copy
+//! equals what the API returns in the end.
 
 use crate::client::Client;
 use crate::eventually::eventually;
@@ -18,7 +19,8 @@ const START: &str = "0-00000000";
 const MAX_BEHIND: u64 = 10_000;
 /// Time until everything accepted is stored, and the client was told.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// The pause before the next connection. The server proposes a longer one, which would only make the tests slower.
+/// The pause before the next connection. The server proposes a longer one, which would only make
+/// the tests slower.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 const NO_PANIC: &str = "nothing panics while holding this lock";
 
@@ -57,7 +59,8 @@ impl Watcher {
         }
     }
 
-    /// Waits until the copy equals what the API returns. Panics if it does not, or if an event was missing or repeated.
+    /// Waits until the copy equals what the API returns. Panics if it does not, or if an event was
+    /// missing or repeated.
     pub async fn finish(self, client: &Client) {
         let differences = async || {
             let Some(current) = read_lists(client, &self.application).await else {
@@ -71,7 +74,8 @@ impl Watcher {
         let copy = self.copy.lock().expect(NO_PANIC);
         assert!(copy.faults.is_empty(), "{:#?}", copy.faults);
         assert!(copy.events > 0, "the watcher was told nothing");
-        // A killed MySQL may lose a commit that readers have seen already. A single process loses none.
+        // A killed MySQL may lose a commit that readers have seen already. A single process loses
+        // none.
         if client.stores_on_accept() {
             assert_eq!(copy.early_resets, 0, "the log still has what follows");
         }
@@ -186,7 +190,8 @@ impl LocalCopy {
             .filter(|(_, object)| is_chat(object))
             .map(|(_, chat)| &chat["number"])
             .collect();
-        // Messages of a deleted chat are not deleted one by one, and a message can be stored before its chat.
+        // Messages of a deleted chat are not deleted one by one, and a message can be stored before
+        // its chat.
         let live: BTreeMap<&String, &Value> = live()
             .filter(|(_, object)| is_chat(object) || chats.contains(&&object["chat_number"]))
             .collect();
@@ -224,7 +229,8 @@ fn without_count(mut object: Value) -> Value {
     object
 }
 
-/// All live chats and messages of an application by their ids. `None` if the system does not answer every request.
+/// All live chats and messages of an application by their ids. `None` if the system does not answer
+/// every request.
 async fn read_lists(client: &Client, application: &str) -> Option<BTreeMap<String, Value>> {
     let chats = read_list(client, format!("{application}/chats?limit=200")).await?;
     let mut objects = Vec::new();

@@ -1,5 +1,5 @@
-//! Sixteen clients that write concurrently, and the check of their recorded history. Meanwhile, one client follows the
-//! events of each application.
+//! Sixteen clients that write concurrently, and the check of their recorded history. Meanwhile, one
+//! client follows the events of each application.
 
 use crate::checker::{Expectations, FinalState, Invocation, Operation, OperationResult, check};
 use crate::client::Client;
@@ -16,14 +16,14 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::task::JoinHandle;
 
 pub const CLIENTS: u32 = 16;
-/// The pause of clients that leave CPU to servers and new processes. Without a pause, sixteen clients use two cores,
-/// and requests time out.
+/// The pause of clients that leave CPU to servers and new processes. Without a pause, sixteen
+/// clients use two cores, and requests time out.
 pub const PAUSE: Duration = Duration::from_millis(100);
 /// Time for some hundred creates on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// As many tests as there are processors may have writers at the same time. With more, requests time out. Other tests run
-/// beside them, because most of them wait.
+/// As many tests as there are processors may have writers at the same time. With more, requests
+/// time out. Other tests run beside them, because most of them wait.
 static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(processors() as usize));
 
 fn processors() -> u32 {
@@ -55,7 +55,8 @@ impl Writers {
         Self::of(load, client, seed).await
     }
 
-    /// Waits for the test's turn, and starts the clients. They write to the chats that `load` has prepared.
+    /// Waits for the test's turn, and starts the clients. They write to the chats that `load` has
+    /// prepared.
     pub async fn of(load: Load, client: &Client, seed: Seed) -> Self {
         let turns = if load.is_alone() { processors() } else { 1 };
         let turn = TURNS.acquire_many(turns).await;
@@ -102,7 +103,8 @@ impl Writers {
         eventually(TIMEOUT, async || load.accepted(), is_enough).await;
     }
 
-    /// Waits for the clients to be done, and checks what the watchers were told. Returns the recorded history.
+    /// Waits for the clients to be done, and checks what the watchers were told. Returns the
+    /// recorded history.
     pub async fn finish(self) -> Vec<Operation> {
         for writer in join_all(self.clients).await {
             writer.expect("a client does not panic");
@@ -116,7 +118,8 @@ impl Writers {
     }
 }
 
-/// Checks the history against the final state of the system, and returns that state. Panics if there are anomalies.
+/// Checks the history against the final state of the system, and returns that state. Panics if
+/// there are anomalies.
 pub async fn judge(client: &Client, history: &[Operation], seed: Seed) -> FinalState {
     let final_state = read_final_state(client, history).await;
     let expectations = Expectations {

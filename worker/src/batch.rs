@@ -9,32 +9,32 @@ use tokio::time::Instant;
 pub struct BatchLimits {
     /// Maximum number of deliveries in one batch.
     pub size: usize,
-    /// How long a batch waits at most for further deliveries that are expected soon. Zero: it takes only what
-    /// is there.
+    /// How long a batch waits at most for further deliveries that are expected soon. Zero: it takes
+    /// only what is there.
     pub linger: Duration,
     /// Pause after a batch, so that more deliveries of a steady stream share a commit.
     pub pause: Duration,
-    /// Maximum number of batches processed concurrently, at least one. While one batch is being committed,
-    /// others can be read, planned and published for indexing. Only a full batch starts before the previous
-    /// one is committed.
+    /// Maximum number of batches processed concurrently, at least one. While one batch is being
+    /// committed, others can be read, planned and published for indexing. Only a full batch starts
+    /// before the previous one is committed.
     pub max_concurrent: usize,
 }
 
-/// Size and duration of a processed batch. The clients whose commands it contained have just been answered and
-/// will probably send again.
+/// Size and duration of a processed batch. The clients whose commands it contained have just been
+/// answered and will probably send again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BatchStats {
     pub size: usize,
     pub duration: Duration,
 }
 
-/// Fills `batch`, which stays empty only if the deliveries have ended. If the future is dropped, `batch`
-/// keeps what it already contains.
+/// Fills `batch`, which stays empty only if the deliveries have ended. If the future is dropped,
+/// `batch` keeps what it already contains.
 ///
-/// Clients would otherwise split into two groups that take turns forever, in batches of half the size: one
-/// group waits while the other is answered. So this function waits until the batch is as large as the waiting
-/// deliveries and the previous batch together, but for at most a quarter of the time that the previous batch
-/// took. A single client never waits.
+/// Clients would otherwise split into two groups that take turns forever, in batches of half the
+/// size: one group waits while the other is answered. So this function waits until the batch is as
+/// large as the waiting deliveries and the previous batch together, but for at most a quarter of
+/// the time that the previous batch took. A single client never waits.
 pub async fn collect(
     deliveries: &mut dyn Deliveries,
     limits: BatchLimits,
@@ -145,8 +145,8 @@ mod tests {
         Delivery::new(Ok(envelope), 0, Box::new(NoSettlement))
     }
 
-    /// The size of a batch if `waiting` deliveries are there at the start and `later` more arrive while it is
-    /// collected.
+    /// The size of a batch if `waiting` deliveries are there at the start and `later` more arrive
+    /// while it is collected.
     async fn collected(waiting: usize, later: usize, previous: BatchStats) -> usize {
         let (sender, receiver) = mpsc::unbounded_channel();
         let send = |sender: &mpsc::UnboundedSender<Delivery>| sender.send(delivery()).is_ok();

@@ -1,7 +1,8 @@
 //! Consumes one queue: collects deliveries into a batch, processes it with `ops`, and settles each
 //! delivery.
 //!
-//! A delivery is acknowledged only after its effect is committed and its index command is confirmed.
+//! A delivery is acknowledged only after its effect is committed and its index command is
+//! confirmed.
 
 use crate::batch::{self, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
@@ -24,11 +25,13 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-/// Pause after a command whose version is newer than this worker, so that newer workers can take it.
+/// Pause after a command whose version is newer than this worker, so that newer workers can take
+/// it.
 const NEWER_COMMAND_PAUSE: Duration = Duration::from_secs(1);
 
-/// The pauses after consecutive batches that failed. They stay well below the time for which a publisher waits: a
-/// command that arrives during a pause should still be answered with the actual error, and not with `OutcomeUnknown`.
+/// The pauses after consecutive batches that failed. They stay well below the time for which a
+/// publisher waits: a command that arrives during a pause should still be answered with the actual
+/// error, and not with `OutcomeUnknown`.
 const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .with_min_delay(Duration::from_millis(50))
     .with_max_delay(Duration::from_secs(1))
@@ -88,15 +91,15 @@ pub async fn consume(
         let batch = std::mem::take(&mut batch);
         let processed = process_batch(&ports, queue, batch, storing.begin()).await;
         if !processed.pause(queue, &mut pauses).is_zero() {
-            // A backend is unavailable, so the remaining deliveries would fail as well. They stay in the
-            // queue.
+            // A backend is unavailable, so the remaining deliveries would fail as well. They stay
+            // in the queue.
             return;
         }
     }
 }
 
-/// Counts the batches that are not committed yet. While there are none, the next batch starts even if it is not full. The
-/// previous one may still be published for indexing.
+/// Counts the batches that are not committed yet. While there are none, the next batch starts even
+/// if it is not full. The previous one may still be published for indexing.
 #[derive(Default)]
 struct Storing {
     batches: AtomicUsize,
@@ -128,8 +131,8 @@ struct ProcessedBatch {
 }
 
 impl ProcessedBatch {
-    /// How long to wait before the next batch: zero, unless a backend was unavailable or a command was newer
-    /// than this worker. Logs the failure.
+    /// How long to wait before the next batch: zero, unless a backend was unavailable or a command
+    /// was newer than this worker. Logs the failure.
     fn pause(self, queue: Queue, pauses: &mut ExponentialBackoff) -> Duration {
         let newer_command_pause = if self.has_newer_command {
             NEWER_COMMAND_PAUSE
@@ -167,8 +170,8 @@ async fn process_batch(
         batch.len(),
         envelopes.map(|envelope| &envelope.origin),
     );
-    // The consumer of messages also gets unrouted and suspect commands of other queues, so the kind of each
-    // command determines how it is processed, not the queue.
+    // The consumer of messages also gets unrouted and suspect commands of other queues, so the kind
+    // of each command determines how it is processed, not the queue.
     let (mut commands, mut to_store) = (Vec::new(), Vec::new());
     let mut to_index = Vec::new();
     let mut accepted: Vec<Millis> = Vec::new();
@@ -235,10 +238,10 @@ async fn dead_letter(
     }
 }
 
-// ------------------------------------------------------------------------------------------------ store
+// ------------------------------------------------------------------------------------------- store
 
-/// Stores the commands and settles their deliveries. `origin` names this batch as the cause of the index
-/// command that follows. Returns the first error for which a delivery was not acknowledged.
+/// Stores the commands and settles their deliveries. `origin` names this batch as the cause of the
+/// index command that follows. Returns the first error for which a delivery was not acknowledged.
 async fn store_batch(
     ports: &WorkerPorts,
     queue: Queue,
@@ -264,8 +267,8 @@ async fn store_batch(
                 dead_letter(queue, settlement, DeadLetterReason::Collision, detail).await;
             }
             (CommandResult::Done(_), Ok(())) => settlement.ack().await,
-            // Stored, but the index command was not confirmed. When the command is delivered again, its row
-            // is found and the index command is published again.
+            // Stored, but the index command was not confirmed. When the command is delivered again,
+            // its row is found and the index command is published again.
             (CommandResult::Done(_), Err(error)) => {
                 settlement
                     .nack(Error::OutcomeUnknown {
@@ -307,10 +310,10 @@ async fn publish_rows(
     ports.publisher.slot().await?.publish(envelope).await
 }
 
-// ------------------------------------------------------------------------------------------------ index
+// ------------------------------------------------------------------------------------------- index
 
-/// Indexes the rows of all deliveries together, and settles each delivery. Returns an error if a delivery
-/// was not acknowledged.
+/// Indexes the rows of all deliveries together, and settles each delivery. Returns an error if a
+/// delivery was not acknowledged.
 async fn index_batch(
     ports: &WorkerPorts,
     batch: Vec<(Vec<MessageKey>, Settlement)>,

@@ -1,8 +1,10 @@
-//! Consumes queued commands and writes them to the store and the search index, and sends changes to webhooks.
+//! Consumes queued commands and writes them to the store and the search index, and sends changes to
+//! webhooks.
 //!
-//! A role determines which queues a worker consumes, but every worker can process every command. `batch`
-//! collects deliveries into batches, `consume` processes them with `ops` and settles each delivery, and
-//! `upkeep` contains periodic tasks. `webhooks` needs no queue: it looks for webhooks that are due.
+//! A role determines which queues a worker consumes, but every worker can process every command.
+//! `batch` collects deliveries into batches, `consume` processes them with `ops` and settles each
+//! delivery, and `upkeep` contains periodic tasks. `webhooks` needs no queue: it looks for webhooks
+//! that are due.
 
 pub mod batch;
 mod consume;

@@ -1,5 +1,5 @@
-//! Restarts tasks that panic, so that one command that triggers a bug does not stop the processing of all
-//! others.
+//! Restarts tasks that panic, so that one command that triggers a bug does not stop the processing
+//! of all others.
 
 use model::error::Error;
 use std::future::Future;
@@ -8,8 +8,9 @@ use tokio_util::sync::CancellationToken;
 
 const RESTART_PAUSE: Duration = Duration::from_millis(200);
 
-/// Runs `start()`, again after each panic, until it returns. A panic drops the deliveries that the task held,
-/// which calls their `Settle::abandoned`. Once `stop` is cancelled, a panic is returned as an error.
+/// Runs `start()`, again after each panic, until it returns. A panic drops the deliveries that the
+/// task held, which calls their `Settle::abandoned`. Once `stop` is cancelled, a panic is returned
+/// as an error.
 pub(crate) async fn supervise<F>(
     name: &'static str,
     stop: CancellationToken,

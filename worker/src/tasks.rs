@@ -20,13 +20,14 @@ const STORE_BATCH: BatchLimits = BatchLimits {
     pause: Duration::ZERO,
     max_concurrent: 1,
 };
-/// Most of the time of a batch is spent waiting for the broker or the database, so others can be processed meanwhile
-/// (docs/benchmarks.md).
+/// Most of the time of a batch is spent waiting for the broker or the database, so others can be
+/// processed meanwhile (docs/benchmarks.md).
 const REMOTE_STORE_BATCH: BatchLimits = BatchLimits {
     max_concurrent: 3,
     ..STORE_BATCH
 };
-/// A delivery holds up to 1,000 keys; the pause lets a steady stream of messages share index commits.
+/// A delivery holds up to 1,000 keys; the pause lets a steady stream of messages share index
+/// commits.
 const INDEX_BATCH: BatchLimits = BatchLimits {
     size: 10,
     linger: Duration::ZERO,
@@ -52,11 +53,11 @@ pub struct WorkerTasks {
     indexing: Option<Task>,
 }
 
-/// Starts all tasks of a process that has the store for itself: consuming, folding, purging, indexing and
-/// comparing. Before that, it records the numbers that a crash left unused as gaps, so it must be called
-/// before the first request is accepted. `take_overflow` says whether the queue for indexing has dropped rows since
-/// its last call. Counts are folded
-/// and deleted data is purged every `fold_interval`.
+/// Starts all tasks of a process that has the store for itself: consuming, folding, purging,
+/// indexing and comparing. Before that, it records the numbers that a crash left unused as gaps, so
+/// it must be called before the first request is accepted. `take_overflow` says whether the queue
+/// for indexing has dropped rows since its last call. Counts are folded and deleted data is purged
+/// every `fold_interval`.
 pub async fn start(
     ports: &WorkerPorts,
     take_overflow: impl Fn() -> bool + Clone + Send + Sync + 'static,
@@ -144,8 +145,8 @@ where
 }
 
 impl WorkerTasks {
-    /// Finishes everything already delivered, then stops. Indexing stops last, because storing rows creates
-    /// commands to index them. Requests must have ended before.
+    /// Finishes everything already delivered, then stops. Indexing stops last, because storing rows
+    /// creates commands to index them. Requests must have ended before.
     pub async fn stop(self) -> Result<(), Error> {
         self.stop.cancel();
         let mut result = Ok(());

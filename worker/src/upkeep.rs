@@ -1,5 +1,5 @@
-//! Periodic tasks of a single process: folding counts, purging, explaining gaps, auditing counts and
-//! comparing the index. On a cluster, commands of `chat-worker` do this instead.
+//! Periodic tasks of a single process: folding counts, purging, explaining gaps, auditing counts
+//! and comparing the index. On a cluster, commands of `chat-worker` do this instead.
 
 use model::clock;
 use model::error::Error;
@@ -8,7 +8,8 @@ use ports::WorkerPorts;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Time between two passes that explain gaps, and between two that remove old changes from the logs.
+/// Time between two passes that explain gaps, and between two that remove old changes from the
+/// logs.
 const GAP_INTERVAL: Duration = Duration::from_secs(60);
 /// Time between two audits of all counts.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -43,8 +44,8 @@ pub(crate) async fn remove_old_changes(ports: WorkerPorts, stop: CancellationTok
     repeat("removing old changes", GAP_INTERVAL, &stop, pass).await;
 }
 
-/// Compares every count with its rows. A difference is a bug: it is logged, counted in a metric, and corrected through the
-/// ledger.
+/// Compares every count with its rows. A difference is a bug: it is logged, counted in a metric,
+/// and corrected through the ledger.
 pub(crate) async fn audit_counts(ports: WorkerPorts, stop: CancellationToken) {
     let pass = || counts::audit(&*ports.store, true);
     repeat("auditing counts", AUDIT_INTERVAL, &stop, pass).await;

@@ -1,4 +1,5 @@
-//! Sends changes to webhooks. Any number of processes can do this: each webhook is leased for one request at a time.
+//! Sends changes to webhooks. Any number of processes can do this: each webhook is leased for one
+//! request at a time.
 
 use ops::webhooks::{Sent, WebhookSender};
 use std::time::Duration;

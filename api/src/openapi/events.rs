@@ -1,7 +1,7 @@
 //! Describes events: in a page, in a stream, and in the request to a webhook.
 //!
-//! Each name has a schema of its own, which fixes the type of `data`. The objects alone cannot be told apart: a deleted message has
-//! all fields of a deleted chat.
+//! Each name has a schema of its own, which fixes the type of `data`. The objects alone cannot be
+//! told apart: a deleted message has all fields of a deleted chat.
 
 use super::{object, reference};
 use serde_json::{Map, Value, json};

@@ -1,12 +1,13 @@
-//! Authenticates requests. Extractors return the application that a request is for; handlers get a `TenantId` only from
-//! here, so none of them can skip authentication. Then the request counts against the rate limits of the application, or of
-//! the user.
+//! Authenticates requests. Extractors return the application that a request is for; handlers get a
+//! `TenantId` only from here, so none of them can skip authentication. Then the request counts
+//! against the rate limits of the application, or of the user.
 //!
-//! Users can access only the routes whose handlers ask for a `ChatRequest` or a `CallerRequest`. To them, everything else
-//! looks as if it did not exist.
+//! Users can access only the routes whose handlers ask for a `ChatRequest` or a `CallerRequest`. To
+//! them, everything else looks as if it did not exist.
 //!
-//! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys of applications, and
-//! `SigningKeys` the tokens of users. `host_and_origin` protects a server without keys.
+//! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys
+//! of applications, and `SigningKeys` the tokens of users. `host_and_origin` protects a server
+//! without keys.
 
 use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
@@ -30,7 +31,8 @@ use std::sync::Arc;
 use subtle::ConstantTimeEq;
 use wire::ProblemType;
 
-/// An authenticated request for an application or something inside it. As an extractor, it refuses users.
+/// An authenticated request for an application or something inside it. As an extractor, it refuses
+/// users.
 pub(crate) struct TenantRequest {
     pub(crate) id: TenantId,
     pub(crate) token: String,
@@ -54,7 +56,8 @@ impl TenantRequest {
         self.context.origin()
     }
 
-    /// The idempotency key as that of the user, if the request has one: others may send the same key.
+    /// The idempotency key as that of the user, if the request has one: others may send the same
+    /// key.
     pub(crate) fn own_key(&self, key: Option<IdempotencyKey>) -> Option<IdempotencyKey> {
         match &self.user {
             Some(user) => key.map(|key| key.of_user(user)),
@@ -132,8 +135,9 @@ impl Describe for ChatRequest {
     }
 }
 
-/// A request that names its application and chat in the body, so it is authenticated after the body is parsed. If keys are
-/// required, a request without any credential is refused before its body is read.
+/// A request that names its application and chat in the body, so it is authenticated after the body
+/// is parsed. If keys are required, a request without any credential is refused before its body is
+/// read.
 pub(crate) struct UnauthenticatedRequest(Parts);
 
 impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
@@ -185,8 +189,8 @@ async fn authenticate_application(
     Ok(request)
 }
 
-/// Authenticates the request for the application `token`, then counts it against the rate limits of the application or the
-/// user. A key with read access allows only safe methods (RFC 9110, 9.2.1).
+/// Authenticates the request for the application `token`, then counts it against the rate limits of
+/// the application or the user. A key with read access allows only safe methods (RFC 9110, 9.2.1).
 async fn authenticate(
     api: &ApiState,
     parts: &Parts,
@@ -235,7 +239,8 @@ pub(crate) async fn verify(
     };
     let verified = api.settings.signing_keys.verify(sent, token, clock::now());
     let (user, issuer) = verified?;
-    // Since the token was signed, the application may have been deleted, or the key revoked that issued it.
+    // Since the token was signed, the application may have been deleted, or the key revoked that
+    // issued it.
     let credential = issuer.map_or(Credential::Open, Credential::IssuedBy);
     let caller = api.ops.authenticate(token, credential).await?;
     Ok((caller, Some(user)))
@@ -292,8 +297,8 @@ fn is_same_key(key: &SecretString, sent: &str) -> bool {
     key.expose_secret().as_bytes().ct_eq(sent.as_bytes()).into()
 }
 
-/// Accepts only administrators. An application's key or a user's token, valid or not, is `Forbidden`; any other key is
-/// `Unauthenticated`.
+/// Accepts only administrators. An application's key or a user's token, valid or not, is
+/// `Forbidden`; any other key is `Unauthenticated`.
 fn require_admin(auth: &Auth, headers: &HeaderMap) -> Result<(), HttpProblem> {
     let forbidden = |detail: &str| Err(HttpProblem::new(ProblemType::Forbidden, detail));
     if user_token(headers).is_some() {
@@ -310,8 +315,8 @@ fn require_admin(auth: &Auth, headers: &HeaderMap) -> Result<(), HttpProblem> {
     }
 }
 
-/// The bearer token (RFC 6750, 2.1). `None` if there are two `Authorization` headers, because either could be the
-/// intended one.
+/// The bearer token (RFC 6750, 2.1). `None` if there are two `Authorization` headers, because
+/// either could be the intended one.
 fn bearer(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let (Some(value), None) = (values.next(), values.next()) else {

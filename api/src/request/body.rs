@@ -1,4 +1,5 @@
-//! Receives request bodies, limited in size and time, and parses them as JSON or as a form. `fields` reads their fields.
+//! Receives request bodies, limited in size and time, and parses them as JSON or as a form.
+//! `fields` reads their fields.
 
 use super::fields::{self, Fields, RequestBody, json_type};
 use super::form::{self, Pair};
@@ -77,7 +78,8 @@ impl<T: RequestBody> Describe for EditBody<T> {
     }
 }
 
-/// Releases the permit while the body arrives, so that slow clients do not use up the concurrent requests.
+/// Releases the permit while the body arrives, so that slow clients do not use up the concurrent
+/// requests.
 async fn receive(parts: &Parts, body: Body, api: &ApiState) -> Result<Vec<u8>, HttpProblem> {
     if body.is_end_stream() {
         return Ok(Vec::new());
@@ -94,7 +96,8 @@ async fn receive(parts: &Parts, body: Body, api: &ApiState) -> Result<Vec<u8>, H
     received
 }
 
-/// Copies the chunks instead of keeping them: a client can send one for every byte, and each takes many times that memory.
+/// Copies the chunks instead of keeping them: a client can send one for every byte, and each takes
+/// many times that memory.
 async fn read_body(mut body: Body, memory: &Semaphore) -> Result<Vec<u8>, HttpProblem> {
     let too_large = || {
         let detail = format!("send at most {MAX_BODY_BYTES} bytes");
@@ -239,7 +242,8 @@ fn by_name<V>(
     Ok(values)
 }
 
-/// The fields of a JSON object, with repeated names. serde's maps would keep only the last value of each.
+/// The fields of a JSON object, with repeated names. serde's maps would keep only the last value of
+/// each.
 struct Pairs<'a>(Vec<(String, &'a RawValue)>);
 
 impl<'de> Deserialize<'de> for Pairs<'de> {

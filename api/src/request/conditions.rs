@@ -1,8 +1,8 @@
 //! Conditional requests (RFC 9110, 13): `ETag`, `If-Match` and `If-None-Match`.
 //!
-//! The tag of a message consists of the revisions of its fields, such as `"7-3"`. The tag of a chat has a third part, its
-//! number of messages: GET shows it, so it counts for `If-None-Match`. An edit does not depend on it, so `If-Match`
-//! ignores it.
+//! The tag of a message consists of the revisions of its fields, such as `"7-3"`. The tag of a chat
+//! has a third part, its number of messages: GET shows it, so it counts for `If-None-Match`. An
+//! edit does not depend on it, so `If-Match` ignores it.
 
 use super::prefer::{MAX_WAIT_S, WAIT, WaitPreference};
 use super::refuse_header;
@@ -81,8 +81,9 @@ impl ChangeHeaders {
             None => None,
             Some(Tags::Any) => Some(IfMatch::Any),
             Some(Tags::Listed(tags)) if (1..=MAX_TAGS).contains(&tags.len()) => {
-                // RFC 9110, 13.1.1 excludes weak tags. They match here: this server never sends one, but a proxy that
-                // compresses the response makes its tag weak, and the revisions in it still identify the state.
+                // RFC 9110, 13.1.1 excludes weak tags. They match here: this server never sends
+                // one, but a proxy that compresses the response makes its tag weak, and the
+                // revisions in it still identify the state.
                 let states = tags.iter().filter_map(EntityTag::field_revs);
                 Some(IfMatch::OneOf(states.collect()))
             }
@@ -112,7 +113,8 @@ impl ChangeHeaders {
         WaitPreference::describe(route, &format!("{WAIT} until {until}"));
     }
 
-    /// For an edit that changes nothing: the object as soon as it is stored. `read` waits as long as it is told.
+    /// For an edit that changes nothing: the object as soon as it is stored. `read` waits as long
+    /// as it is told.
     pub(crate) async fn unchanged<T, F>(
         &self,
         read: impl FnOnce(Duration) -> F,
@@ -145,8 +147,8 @@ impl ChangeHeaders {
     }
 }
 
-/// Refuses `If-Match` and `If-None-Match` for a change of an application, which has no `ETag`. If they were ignored, the change
-/// could be made although the condition does not hold.
+/// Refuses `If-Match` and `If-None-Match` for a change of an application, which has no `ETag`. If
+/// they were ignored, the change could be made although the condition does not hold.
 pub(crate) struct Unconditional;
 
 impl Describe for Unconditional {}
@@ -175,8 +177,8 @@ impl IfNoneMatch {
         route.add_header(IF_NONE_MATCH, "The ETag of an earlier response.", None);
     }
 
-    /// The response to a GET of the object with this tag: 304 without a body if the client already has it, otherwise
-    /// `response`. An invalid header matches nothing.
+    /// The response to a GET of the object with this tag: 304 without a body if the client already
+    /// has it, otherwise `response`. An invalid header matches nothing.
     pub(crate) fn respond(&self, tag: &EntityTag, response: impl FnOnce() -> Response) -> Response {
         let is_known = match &self.0 {
             Some(Tags::Any) => true,

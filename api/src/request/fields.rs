@@ -1,8 +1,8 @@
-//! Parses and describes the fields of request bodies. `RequestBody::read` names each field and its type once: it runs to
-//! parse a request, and to generate the schema in the OpenAPI document.
+//! Parses and describes the fields of request bodies. `RequestBody::read` names each field and its
+//! type once: it runs to parse a request, and to generate the schema in the OpenAPI document.
 //!
-//! serde's derive is not used because it stops at the first error. Here all errors are reported together, each with a
-//! suggested fix.
+//! serde's derive is not used because it stops at the first error. Here all errors are reported
+//! together, each with a suggested fix.
 
 use crate::error::{HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
 use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
@@ -17,7 +17,8 @@ pub(crate) trait RequestBody: Sized {
     /// The name and the description in the OpenAPI document.
     const NAME: &'static str;
     const ABOUT: &'static str;
-    /// If one of these is the only key of the body, the fields are those of the object under that key.
+    /// If one of these is the only key of the body, the fields are those of the object under that
+    /// key.
     const WRAPPERS: &'static [&'static str] = &[];
     /// Whether an empty body counts as an object without fields.
     const CAN_BE_EMPTY: bool = false;
@@ -136,7 +137,8 @@ impl<'a> Fields<'a> {
         self.parse::<Option<T>>(name, value).flatten()
     }
 
-    /// A field of an edit, which needs at least one. Returns `None` if this one is missing or invalid.
+    /// A field of an edit, which needs at least one. Returns `None` if this one is missing or
+    /// invalid.
     pub(crate) fn change<T: Field>(&mut self, name: &'static str) -> Option<T> {
         if let Some(body) = self.describe::<T>(name) {
             body["minProperties"] = 1.into();
@@ -187,7 +189,8 @@ impl<'a> Fields<'a> {
         parsed.map_err(|invalid| self.add_error(name, invalid)).ok()
     }
 
-    /// Reports a rule that several fields break together. Does nothing if the field `name` has an error already.
+    /// Reports a rule that several fields break together. Does nothing if the field `name` has an
+    /// error already.
     pub(crate) fn refuse(&mut self, name: &str, invalid: InvalidValue) {
         if self.errors.iter().all(|error| error.field != name) {
             self.add_error(name, invalid);
@@ -199,8 +202,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// What a string in a form stands for: null if it is empty and the field can be null, and JSON if the field is no string. `None`:
-/// the string itself.
+/// What a string in a form stands for: null if it is empty and the field can be null, and JSON if
+/// the field is no string. `None`: the string itself.
 fn form_value<T: Field>(value: &RawValue) -> Option<Box<RawValue>> {
     let types = T::schema()["type"].take();
     let can_be = |name: &str| {
@@ -387,8 +390,8 @@ pub(crate) fn parse_in_range(text: &str, range: RangeInclusive<u64>) -> Result<u
     ))
 }
 
-/// Parses a whole number, also one with a fraction or an exponent: some clients write 7 as `7.0`, which is the same number
-/// in JSON Schema. A number that is too large becomes `u64::MAX`.
+/// Parses a whole number, also one with a fraction or an exponent: some clients write 7 as `7.0`,
+/// which is the same number in JSON Schema. A number that is too large becomes `u64::MAX`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -417,8 +420,9 @@ pub(crate) fn parse_time(text: &str) -> Result<Millis, InvalidValue> {
         .ok_or_else(invalid)
 }
 
-/// Completes a time that other formats write shorter: without seconds, or with `+0200`, `+02` or `UTC` as its offset. A `+`
-/// may have become a space, because it means that in a query string. `None` without an offset, which could be any.
+/// Completes a time that other formats write shorter: without seconds, or with `+0200`, `+02` or
+/// `UTC` as its offset. A `+` may have become a space, because it means that in a query string.
+/// `None` without an offset, which could be any.
 fn to_rfc3339(text: &str) -> Option<String> {
     let (date, time_and_offset) = text.split_at_checked("2026-01-02T".len())?;
     let is_time = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.');

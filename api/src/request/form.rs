@@ -1,4 +1,5 @@
-//! Decodes forms into the names and texts of their fields: query strings, and the bodies of `curl --data` and `curl --form`.
+//! Decodes forms into the names and texts of their fields: query strings, and the bodies of
+//! `curl --data` and `curl --form`.
 
 use crate::error::HttpProblem;
 use http::{HeaderMap, header};

@@ -55,8 +55,8 @@ impl Describe for GlobalIdempotency {
     }
 }
 
-/// Refuses the header for a response with a new secret. The secret is not stored, so the response cannot be
-/// replayed.
+/// Refuses the header for a response with a new secret. The secret is not stored, so the response
+/// cannot be replayed.
 pub(crate) struct NotReplayable;
 
 impl Describe for NotReplayable {}
@@ -75,8 +75,8 @@ impl<S: Sync> FromRequestParts<S> for NotReplayable {
     }
 }
 
-/// Refuses the header for a request that is idempotent without it. The key would not be stored, so a second request
-/// with another body could not be refused.
+/// Refuses the header for a request that is idempotent without it. The key would not be stored, so
+/// a second request with another body could not be refused.
 pub(crate) struct AlreadyIdempotent;
 
 impl Describe for AlreadyIdempotent {}

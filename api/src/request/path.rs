@@ -157,7 +157,8 @@ pub(super) async fn path_numbers<const N: usize>(
     Ok(numbers)
 }
 
-/// Refuses exponents: in a path, `2e1` is more likely a part of a hexadecimal id than the number 20.
+/// Refuses exponents: in a path, `2e1` is more likely a part of a hexadecimal id than the number
+/// 20.
 fn parse_path_number(text: &str) -> Option<u64> {
     parse_whole_number(text).filter(|_| !text.contains(['e', 'E']))
 }

@@ -51,14 +51,15 @@ impl WaitPreference {
         route.add_response_header("Preference-Applied", ANY_SUCCESS);
     }
 
-    /// How much longer the response may be delayed. `None` if the client did not send the preference.
+    /// How much longer the response may be delayed. `None` if the client did not send the
+    /// preference.
     pub(crate) fn time_left(self) -> Option<Duration> {
         let wait = Duration::from_secs(self.seconds?);
         Some(wait.saturating_sub(self.received_at.elapsed()))
     }
 
-    /// After a create was accepted: the object as soon as it is stored. `None` if the client does not wait for it, or
-    /// not long enough. `read` waits as long as it is told.
+    /// After a create was accepted: the object as soon as it is stored. `None` if the client does
+    /// not wait for it, or not long enough. `read` waits as long as it is told.
     pub(crate) async fn for_created<T, F>(self, read: impl FnOnce(Duration) -> F) -> Option<T>
     where
         F: Future<Output = ChatResult<MaybeStored<T>>>,

@@ -15,9 +15,11 @@ use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 use wire::FieldError;
 
-/// Parameters whose only purpose is that no cache answers: jQuery adds `_=1700000000`, and Ext JS `_dc=1700000000`.
+/// Parameters whose only purpose is that no cache answers: jQuery adds `_=1700000000`, and Ext JS
+/// `_dc=1700000000`.
 const CACHE_BUSTERS: [&str; 2] = ["_", "_dc"];
-/// HTML forms send a field that was left empty as `limit=`. For these parameters that can only mean their default.
+/// HTML forms send a field that was left empty as `limit=`. For these parameters that can only mean
+/// their default.
 const CAN_BE_EMPTY: [&str; 8] = [
     "author", "limit", "order", "page", "per_page", "since", "sort", "until",
 ];

@@ -1,5 +1,6 @@
 //! Changes of an application as they happen: a stream of server-sent events
-//! (<https://html.spec.whatwg.org/multipage/server-sent-events.html>), or page by page, where a proxy buffers streams.
+//! (<https://html.spec.whatwg.org/multipage/server-sent-events.html>), or page by page, where a
+//! proxy buffers streams.
 
 use super::Route;
 use crate::description::{Describe, RouteDescription};
@@ -135,7 +136,8 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<EventId>, HttpProblem> {
         .map_err(|invalid| HttpProblem::invalid_value(LAST_EVENT_ID, invalid))
 }
 
-/// Generated clients may accept both media types of this route. The higher weight counts (RFC 9110, 12.4.2), and then the order.
+/// Generated clients may accept both media types of this route. The higher weight counts (RFC 9110,
+/// 12.4.2), and then the order.
 fn accepts_stream(headers: &HeaderMap) -> bool {
     let values = headers.get_all(header::ACCEPT).iter();
     let ranges = values
@@ -155,7 +157,7 @@ fn accepts_stream(headers: &HeaderMap) -> bool {
     is_stream
 }
 
-// ------------------------------------------------------------------------------------------------- page
+// -------------------------------------------------------------------------------------------- page
 
 async fn page(
     api: &ApiState,
@@ -201,13 +203,14 @@ async fn page(
     Ok(wait.add_to(json(StatusCode::OK, &page)))
 }
 
-// ----------------------------------------------------------------------------------------------- stream
+// ------------------------------------------------------------------------------------------ stream
 
 struct EventStream {
     api: Arc<ApiState>,
     listener: Listener,
     token: String,
-    /// The header `Authorization` of the request. Its key may be revoked, or its token expire, while the stream is open.
+    /// The header `Authorization` of the request. Its key may be revoked, or its token expire,
+    /// while the stream is open.
     credentials: HeaderMap,
     authenticated_at: Instant,
     heartbeats: Interval,
@@ -217,8 +220,8 @@ struct EventStream {
 
 impl IntoResponse for EventStream {
     fn into_response(self) -> Response {
-        // The client knows a position before any event, so that it can read the lists now and loses no event if the
-        // connection breaks at once.
+        // The client knows a position before any event, so that it can read the lists now and loses
+        // no event if the connection breaks at once.
         let first = self.without_object("position");
         let chunks = stream::unfold((Some(first), self), |(first, mut events)| async move {
             let chunk = match first {
@@ -270,7 +273,8 @@ impl EventStream {
         block(Some(self.listener.last()), name, "{}")
     }
 
-    /// Whether the credentials of the request are still valid. They stay valid while that cannot be checked.
+    /// Whether the credentials of the request are still valid. They stay valid while that cannot be
+    /// checked.
     async fn is_authenticated(&mut self) -> bool {
         if self.authenticated_at.elapsed() < AUTHENTICATED_FOR {
             return true;
@@ -287,8 +291,8 @@ impl EventStream {
     }
 }
 
-/// Every block of a stream has a name and data: some libraries ignore the id of a block without data, others fail on it. JSON has
-/// no line feeds, so `data` is one line.
+/// Every block of a stream has a name and data: some libraries ignore the id of a block without
+/// data, others fail on it. JSON has no line feeds, so `data` is one line.
 fn block(id: Option<EventId>, name: &str, data: &str) -> String {
     match id {
         Some(id) => format!("id: {id}\nevent: {name}\ndata: {data}\n\n"),

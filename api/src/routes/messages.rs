@@ -226,7 +226,8 @@ async fn create_addressed_message(
     Ok(created(&api, tenant.id, chat, message, &location, wait).await)
 }
 
-/// The response to an accepted message: with `Prefer: wait` the message itself, if it is stored in time.
+/// The response to an accepted message: with `Prefer: wait` the message itself, if it is stored in
+/// time.
 async fn created(
     api: &ApiState,
     tenant: TenantId,

@@ -213,8 +213,8 @@ impl ApplicationClient<'_> {
         self.get_stored(self.message_path(chat, number)).await
     }
 
-    /// `change` contains the fields to change. `key` is the idempotency key, without which the edit could not
-    /// be retried.
+    /// `change` contains the fields to change. `key` is the idempotency key, without which the edit
+    /// could not be retried.
     pub(crate) async fn edit_message(
         &self,
         chat: u64,
@@ -245,7 +245,8 @@ impl ApplicationClient<'_> {
         self.client.get(path, query).await
     }
 
-    /// The changes after an event. If there is none, the server waits for one. Without `after`: only the position.
+    /// The changes after an event. If there is none, the server waits for one. Without `after`:
+    /// only the position.
     pub(crate) async fn events(&self, after: Option<String>) -> Result<EventPage> {
         let request = Request {
             path: self.path(&["events"]),
@@ -256,7 +257,8 @@ impl ApplicationClient<'_> {
         Ok(self.client.send(&request).await?.body)
     }
 
-    /// Reads an object. If it is accepted but not stored yet, the server waits for it for up to five seconds.
+    /// Reads an object. If it is accepted but not stored yet, the server waits for it for up to
+    /// five seconds.
     async fn get_stored<T: DeserializeOwned>(&self, path: Vec<String>) -> Result<MaybeStored<T>> {
         let request = Request {
             path,

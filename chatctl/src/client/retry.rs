@@ -23,8 +23,8 @@ pub(super) struct Retries {
 
 const FIRST_DELAY: Duration = Duration::from_millis(50);
 const LONGEST_DELAY: Duration = Duration::from_secs(2);
-/// How long rate limits may delay one request in total. These delays do not count towards `retry_for`, because
-/// the server is available.
+/// How long rate limits may delay one request in total. These delays do not count towards
+/// `retry_for`, because the server is available.
 const MAX_RATE_LIMIT_DELAY: Duration = Duration::from_secs(600);
 
 impl Retries {
@@ -40,8 +40,8 @@ impl Retries {
         self.failures > 0
     }
 
-    /// Records a failed attempt, and returns how long to wait before the next one; `None` to give up. `elapsed`
-    /// counts from the first attempt.
+    /// Records a failed attempt, and returns how long to wait before the next one; `None` to give
+    /// up. `elapsed` counts from the first attempt.
     pub(super) fn next_delay(
         &mut self,
         elapsed: Duration,

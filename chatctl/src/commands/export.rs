@@ -1,9 +1,9 @@
 //! `chatctl export`: writes chats as JSON Lines that `chatctl import` can read.
 //!
-//! Messages are written in the order of their numbers, and only up to `complete_through`: the export waits
-//! for messages that are accepted but not stored yet. A line that contains only `chat` is written for a chat
-//! without messages, and before the messages of a chat with metadata. So everything about a chat is exported
-//! except its id and times.
+//! Messages are written in the order of their numbers, and only up to `complete_through`: the
+//! export waits for messages that are accepted but not stored yet. A line that contains only `chat`
+//! is written for a chat without messages, and before the messages of a chat with metadata. So
+//! everything about a chat is exported except its id and times.
 
 use super::tail::complete_through;
 use crate::args::ExportArguments;
@@ -61,8 +61,8 @@ pub(crate) async fn export(
     fs::rename(&partial, target).map_err(|error| Error::io(file, error))
 }
 
-/// The file to write to until the export is complete, so that a failed one does not replace an older one. `None` for
-/// standard output, and for a device or pipe.
+/// The file to write to until the export is complete, so that a failed one does not replace an
+/// older one. `None` for standard output, and for a device or pipe.
 fn partial_file(file: &str) -> Option<PathBuf> {
     let replaces_file = fs::metadata(file).map_or(true, |existing| existing.is_file());
     (file != "-" && replaces_file).then(|| format!("{file}.part").into())

@@ -1,7 +1,7 @@
 //! `chatctl import`: sends the lines of an input to the server, many chats in parallel.
 //!
-//! A refused line is reported, and the import continues. If the server is unavailable for longer than a
-//! request is retried, the import ends. Running the same command again continues it.
+//! A refused line is reported, and the import continues. If the server is unavailable for longer
+//! than a request is retried, the import ends. Running the same command again continues it.
 
 use crate::args::ImportArguments;
 use crate::client::{ApplicationClient, Response};
@@ -139,8 +139,8 @@ impl Import<'_> {
         }
     }
 
-    /// Starts all requests that can start now: at most one that creates a chat, and up to `parallel` that
-    /// create messages.
+    /// Starts all requests that can start now: at most one that creates a chat, and up to
+    /// `parallel` that create messages.
     fn start_requests(&mut self) {
         if !self.is_creating_chat
             && let Some((queue, chat, new)) = self.scheduler.next_chat()

@@ -109,8 +109,8 @@ pub(crate) async fn delete(
     output.print(&accepted, |_| format!("message {number} deleted"))
 }
 
-/// Standard input must be shorter, in bytes. This is more than a message may contain; the server checks the exact
-/// limit.
+/// Standard input must be shorter, in bytes. This is more than a message may contain; the server
+/// checks the exact limit.
 const STDIN_LIMIT: u64 = 256 * 1024;
 
 /// Returns `text`, or for `-` the text from standard input without its last line end.
@@ -121,7 +121,8 @@ fn text_or_stdin(text: String) -> Result<String> {
     let mut text = String::new();
     let mut input = io::stdin().lock().take(STDIN_LIMIT);
     let result = input.read_to_string(&mut text);
-    // Check this first: the limit may have cut a character into pieces, which is an error in `result`.
+    // Check this first: the limit may have cut a character into pieces, which is an error in
+    // `result`.
     if input.limit() == 0 {
         return Err(Error::Usage(
             "standard input has 256 KiB or more, which exceeds the limit of a message; send a shorter text"

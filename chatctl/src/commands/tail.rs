@@ -1,7 +1,7 @@
 //! `chatctl tail`: shows the newest messages and, with `-f`, waits for more.
 //!
-//! With `-f`, a message is shown only when every lower number is stored or a known gap. So a message that is
-//! stored late (12 after 13) is never skipped.
+//! With `-f`, a message is shown only when every lower number is stored or a known gap. So a
+//! message that is stored late (12 after 13) is never skipped.
 
 use crate::args::TailArguments;
 use crate::client::ApplicationClient;
@@ -33,7 +33,8 @@ pub(crate) async fn tail(
         let skipped = if *lines == 0 { newest.data.len() } else { 0 };
         return output.print_all(&newest.data[skipped..], render::message);
     }
-    // The newest messages are requested again, now only up to the first number that may still be stored.
+    // The newest messages are requested again, now only up to the first number that may still be
+    // stored.
     let mut cursor = match (newest.data.first(), lines) {
         (Some(message), 0) => message.number,
         (Some(message), _) => message.number - 1,
@@ -54,8 +55,8 @@ pub(crate) async fn tail(
     }
 }
 
-/// The number up to which a page is complete: it contains every message up to there, and no others can be
-/// stored later. At least `after`.
+/// The number up to which a page is complete: it contains every message up to there, and no others
+/// can be stored later. At least `after`.
 pub(super) fn complete_through(page: &MessageList, after: u64) -> u64 {
     let through = page.complete_through;
     page.next

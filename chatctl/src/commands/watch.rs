@@ -1,7 +1,8 @@
 //! `chatctl watch`: shows every change of an application as it happens.
 //!
-//! It polls, and the server holds back each answer until there is an event. Unlike a stream, this also works behind proxies
-//! that buffer responses, and a lost connection is retried like any other request.
+//! It polls, and the server holds back each answer until there is an event. Unlike a stream, this
+//! also works behind proxies that buffer responses, and a lost connection is retried like any other
+//! request.
 
 use crate::args::WatchArguments;
 use crate::client::ApplicationClient;

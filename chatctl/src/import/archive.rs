@@ -36,8 +36,9 @@ enum Container {
 }
 
 impl Archive {
-    /// The files of a folder and of the two levels of folders in it. Links are not followed. Hidden files are skipped:
-    /// file managers add some, such as `.DS_Store`, and with another `identity` the export would be imported again.
+    /// The files of a folder and of the two levels of folders in it. Links are not followed. Hidden
+    /// files are skipped: file managers add some, such as `.DS_Store`, and with another `identity`
+    /// the export would be imported again.
     pub(crate) fn of_folder(path: &Path) -> io::Result<Self> {
         let mut files = BTreeMap::new();
         let mut folders = vec![String::new()];

@@ -1,5 +1,5 @@
-//! What the readers of other systems' exports share: they turn chats and messages into lines, with times, names and
-//! metadata within the limits of ChatSystem.
+//! What the readers of other systems' exports share: they turn chats and messages into lines, with
+//! times, names and metadata within the limits of ChatSystem.
 
 use super::item::{Place, Sink};
 use serde_json::{Map, Value, json};
@@ -15,7 +15,8 @@ const DEEPEST_METADATA: usize = 5;
 /// A message of another system.
 pub(super) struct ForeignMessage {
     pub(super) chat: u64,
-    /// Must not depend on other messages, because they could be refused in one run and corrected for the next.
+    /// Must not depend on other messages, because they could be refused in one run and corrected
+    /// for the next.
     pub(super) number: u64,
     pub(super) author: Option<String>,
     pub(super) content: String,
@@ -42,7 +43,8 @@ impl ForeignMessage {
     }
 }
 
-/// A number for a chat that does not depend on other chats, for the same reason as the numbers of messages.
+/// A number for a chat that does not depend on other chats, for the same reason as the numbers of
+/// messages.
 pub(super) fn chat_number(id: &str) -> u64 {
     let mut number = [0; 8];
     number[2..].copy_from_slice(&Sha256::digest(id)[..6]);

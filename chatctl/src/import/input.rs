@@ -1,4 +1,5 @@
-//! Opens the input of an import, recognizes its format, and reads it as lines of the format of `chatctl export`.
+//! Opens the input of an import, recognizes its format, and reads it as lines of the format of
+//! `chatctl export`.
 
 use super::archive::Archive;
 use super::item::{Item, Place, Sink, too_long};

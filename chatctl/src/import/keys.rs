@@ -1,8 +1,10 @@
-//! The idempotency keys of an import: the same line of the same import has the same key in every run.
+//! The idempotency keys of an import: the same line of the same import has the same key in every
+//! run.
 //!
-//! The key of a message is derived from the id of the import, the chat, the message's number in the file (or its
-//! line, if it has no number) and its content. So a second run adds nothing, two messages with the same text
-//! are both imported, and a line that was refused and then corrected is a new message.
+//! The key of a message is derived from the id of the import, the chat, the message's number in the
+//! file (or its line, if it has no number) and its content. So a second run adds nothing, two
+//! messages with the same text are both imported, and a line that was refused and then corrected is
+//! a new message.
 
 use super::line::{ChatId, MessageOfLine};
 use sha2::{Digest, Sha256};
@@ -20,8 +22,8 @@ impl ImportKeys {
         }
     }
 
-    /// For an import that was not given an id. Its content identifies it, usually by the first line, because two files
-    /// can have the same name, and a file can be moved or piped.
+    /// For an import that was not given an id. Its content identifies it, usually by the first
+    /// line, because two files can have the same name, and a file can be moved or piped.
     pub(crate) fn of_content(text: &[u8]) -> Self {
         Self::new(hex(&Sha256::digest(text)[..8]))
     }
@@ -72,7 +74,8 @@ fn chat_bytes(chat: &ChatId) -> Vec<u8> {
     }
 }
 
-/// Each part is hashed with its length, so that moving text from one part to the next changes the key.
+/// Each part is hashed with its length, so that moving text from one part to the next changes the
+/// key.
 fn key(kind: &str, parts: &[&[u8]]) -> String {
     let mut hash = Sha256::new();
     for part in std::iter::once(&kind.as_bytes()).chain(parts) {

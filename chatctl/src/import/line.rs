@@ -1,5 +1,5 @@
-//! Parses one line of an import file. Structure and types are checked here, so that an error can name the
-//! field. Limits, such as lengths, are checked by the server.
+//! Parses one line of an import file. Structure and types are checked here, so that an error can
+//! name the field. Limits, such as lengths, are checked by the server.
 
 use model::Number;
 use serde_json::Value;
@@ -82,8 +82,8 @@ fn chat(fields: &mut Fields) -> Result<ChatOfLine, String> {
     Ok(ChatOfLine { id, name, metadata })
 }
 
-/// The fields of a JSON object. They are taken out one by one, and `finish` fails if any are left. Null
-/// counts as absent.
+/// The fields of a JSON object. They are taken out one by one, and `finish` fails if any are left.
+/// Null counts as absent.
 struct Fields {
     object: BTreeMap<String, Json>,
     path: &'static str,

@@ -1,7 +1,7 @@
 //! Splits the input into lines. Memory use is limited, however long a line is.
 //!
-//! A line ends with LF or CRLF. A byte order mark before the first line is dropped. Only the length is kept
-//! of a line that is longer than the limit.
+//! A line ends with LF or CRLF. A byte order mark before the first line is dropped. Only the length
+//! is kept of a line that is longer than the limit.
 
 use std::io::{self, BufRead};
 
@@ -52,8 +52,8 @@ impl<R: BufRead> Lines<R> {
             };
             let end = chunk.iter().position(|&byte| byte == b'\n');
             let length = end.map_or(chunk.len(), |end| end + 1);
-            // Keep at most the longest line, a byte order mark, CR and LF. A line with more than that is too long
-            // anyway.
+            // Keep at most the longest line, a byte order mark, CR and LF. A line with more than
+            // that is too long anyway.
             let remaining = (self.longest + 5).saturating_sub(text.len());
             text.extend_from_slice(&chunk[..length.min(remaining)]);
             let at_end = length == 0;

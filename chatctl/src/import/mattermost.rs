@@ -1,9 +1,9 @@
-//! Reads a bulk export of Mattermost: JSON Lines of teams, channels, users and posts; the replies to a post are part of
-//! its line.
+//! Reads a bulk export of Mattermost: JSON Lines of teams, channels, users and posts; the replies
+//! to a post are part of its line.
 //!
-//! Posts are sorted by random ids, so the file is read several times: first to find the order of the posts, then once
-//! for each part of them that fits into memory. What ChatSystem has no field for, such as reactions and the names of
-//! attachments, becomes metadata.
+//! Posts are sorted by random ids, so the file is read several times: first to find the order of
+//! the posts, then once for each part of them that fits into memory. What ChatSystem has no field
+//! for, such as reactions and the names of attachments, becomes metadata.
 
 use super::archive::Archive;
 use super::convert::{
@@ -263,7 +263,8 @@ fn lines(input: impl Read) -> Lines<impl BufRead> {
     Lines::with_longest(BufReader::with_capacity(1 << 16, input), LONGEST_LINE)
 }
 
-/// The number of a post (`reply` is 0) or of one of its replies. A line has room for fewer than 2^21 replies.
+/// The number of a post (`reply` is 0) or of one of its replies. A line has room for fewer than
+/// 2^21 replies.
 fn number(line: u64, reply: usize) -> u64 {
     (line << 21) + reply as u64
 }
@@ -303,7 +304,8 @@ fn time_of(post: &Value) -> u64 {
     post["create_at"].as_u64().unwrap_or(0)
 }
 
-/// Identifies the chat of a channel or post: by the team and the name of the channel, or by the members.
+/// Identifies the chat of a channel or post: by the team and the name of the channel, or by the
+/// members.
 fn chat_key(fields: &Value) -> String {
     let members = members(fields);
     if members.is_empty() {

@@ -1,6 +1,6 @@
-//! Maps the message numbers of the file to the new numbers on the server. Consecutive numbers that were
-//! shifted by the same distance are stored as one run, so a chat without gaps needs only one run, however
-//! long it is.
+//! Maps the message numbers of the file to the new numbers on the server. Consecutive numbers that
+//! were shifted by the same distance are stored as one run, so a chat without gaps needs only one
+//! run, however long it is.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The output of an import: a progress bar on a terminal, each refused line, and at the end what was changed and a
-//! summary.
+//! The output of an import: a progress bar on a terminal, each refused line, and at the end what
+//! was changed and a summary.
 
 use super::item::Place;
 use crate::error::Result;

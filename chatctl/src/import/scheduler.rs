@@ -1,8 +1,9 @@
-//! Decides which line of an import is sent next. The lines of a chat are sent in order and one at a time, while
-//! many chats progress in parallel.
+//! Decides which line of an import is sent next. The lines of a chat are sent in order and one at a
+//! time, while many chats progress in parallel.
 //!
-//! Chats are created one after another, in the order in which the file first names them, so that their new
-//! numbers have that order too. This module is pure: the caller sends the requests and reports their results.
+//! Chats are created one after another, in the order in which the file first names them, so that
+//! their new numbers have that order too. This module is pure: the caller sends the requests and
+//! reports their results.
 
 use super::item::Place;
 use super::line::{ChatId, ChatOfLine, MessageOfLine, parse};
@@ -84,7 +85,8 @@ pub(crate) struct OutgoingMessage {
     pub(crate) chat_number: u64,
     /// The message as it is in the file.
     pub(crate) message: MessageOfLine,
-    /// The new number of the message that this one replies to. `None` if that was not imported before this line.
+    /// The new number of the message that this one replies to. `None` if that was not imported
+    /// before this line.
     pub(crate) reply_to: Option<u64>,
 }
 
@@ -105,8 +107,8 @@ impl Scheduler {
         self.waiting_bytes < MAX_WAITING_BYTES
     }
 
-    /// Adds a line to the queue of its chat, or returns why the line is invalid. `bytes` is its length in the
-    /// input.
+    /// Adds a line to the queue of its chat, or returns why the line is invalid. `bytes` is its
+    /// length in the input.
     pub(crate) fn add(&mut self, place: Place, bytes: u64, text: Vec<u8>) -> Result<(), String> {
         let id = self.queue_of(parse(&text)?.chat);
         self.waiting_bytes += text.len() as u64 + LINE_OVERHEAD;
@@ -148,8 +150,8 @@ impl Scheduler {
         Some(step)
     }
 
-    /// Reports the result of a message. `number` is its number in the file; `new_number` is the one given by
-    /// the server, or `None` if the message was refused.
+    /// Reports the result of a message. `number` is its number in the file; `new_number` is the one
+    /// given by the server, or `None` if the message was refused.
     pub(crate) fn message_finished(
         &mut self,
         id: QueueId,
@@ -194,8 +196,8 @@ impl Scheduler {
         id
     }
 
-    /// Adds the queue to `ready` if it can send a line. Must be called after every change that may allow it to
-    /// do so.
+    /// Adds the queue to `ready` if it can send a line. Must be called after every change that may
+    /// allow it to do so.
     fn update_ready(&mut self, id: QueueId) {
         let queue = &mut self.queues[id.0];
         let can_send = !matches!(queue.state, ChatState::NotCreated)
@@ -280,8 +282,9 @@ mod tests {
     /// Line, chat number, `reply_to`.
     type ReceivedMessage = (u64, u64, Option<u64>);
 
-    /// Sends all lines, one at a time, to a simulated server that refuses the content "bad". Returns the
-    /// messages that the server received, and the lines that were refused without being sent.
+    /// Sends all lines, one at a time, to a simulated server that refuses the content "bad".
+    /// Returns the messages that the server received, and the lines that were refused without being
+    /// sent.
     fn send_all(scheduler: &mut Scheduler) -> (Vec<ReceivedMessage>, Vec<(u64, String)>) {
         let (mut received, mut refused, mut next) = (vec![], vec![], 0);
         while let Some(step) = scheduler.next_step() {

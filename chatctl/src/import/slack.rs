@@ -1,7 +1,8 @@
-//! Reads a Slack export: `channels.json`, `users.json` and others, and a folder for each conversation with one file per
-//! day.
+//! Reads a Slack export: `channels.json`, `users.json` and others, and a folder for each
+//! conversation with one file per day.
 //!
-//! What ChatSystem has no field for, such as reactions, edits and the names of files, becomes metadata.
+//! What ChatSystem has no field for, such as reactions, edits and the names of files, becomes
+//! metadata.
 
 mod names;
 
@@ -20,8 +21,8 @@ use std::io;
 const CONVERSATIONS: [&str; 4] = ["channels.json", "groups.json", "mpims.json", "dms.json"];
 const USERS: [&str; 2] = ["users.json", "org_users.json"];
 
-/// Fields of a message that do not become metadata, because they are imported otherwise, follow from other messages, or
-/// matter only to Slack's own clients.
+/// Fields of a message that do not become metadata, because they are imported otherwise, follow
+/// from other messages, or matter only to Slack's own clients.
 const OTHER_FIELDS: [&str; 25] = [
     "bot_profile",
     "client_msg_id",
@@ -50,8 +51,8 @@ const OTHER_FIELDS: [&str; 25] = [
     "username",
 ];
 
-/// The folder that contains the export, with a slash at its end; empty if it is not in a folder. `None` if there is no
-/// export.
+/// The folder that contains the export, with a slash at its end; empty if it is not in a folder.
+/// `None` if there is no export.
 pub(super) fn root(archive: &Archive) -> Option<String> {
     let roots = archive.names().filter_map(|name| {
         CONVERSATIONS

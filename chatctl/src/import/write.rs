@@ -1,7 +1,9 @@
-//! Writes one message of an import. That is one request, except for what the server does not accept:
+//! Writes one message of an import. That is one request, except for what the server does not
+//! accept:
 //!
 //! - A text that is too long continues in the messages after it.
-//! - A deleted message takes the place of one without text, and of one that was not imported but has replies.
+//! - A deleted message takes the place of one without text, and of one that was not imported but
+//!   has replies.
 
 use super::keys::ImportKeys;
 use super::scheduler::OutgoingMessage;
@@ -137,8 +139,8 @@ impl Writer<'_> {
     }
 }
 
-/// Whether the message was refused because there is nothing to see in it. Apart from that, a text of valid length is
-/// refused only for a NUL character.
+/// Whether the message was refused because there is nothing to see in it. Apart from that, a text
+/// of valid length is refused only for a NUL character.
 fn is_blank(new: &NewMessage, refusal: &Refusal) -> bool {
     let has_metadata = new
         .metadata
@@ -147,8 +149,9 @@ fn is_blank(new: &NewMessage, refusal: &Refusal) -> bool {
     !has_metadata && refusal.is_only_about("content") && !new.content.contains('\0')
 }
 
-/// Splits a text into parts of at most `longest` characters, after white space if there is some in the second half of a
-/// part. If there are several, those of only white space are left out, because the server refuses them.
+/// Splits a text into parts of at most `longest` characters, after white space if there is some in
+/// the second half of a part. If there are several, those of only white space are left out, because
+/// the server refuses them.
 fn split(text: &str, longest: usize) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut rest = text;

@@ -1,5 +1,5 @@
-//! Group commit: requests that arrive while a batch is being processed form the next one. The busier a server is, the
-//! more requests share a call, and a request alone never waits for others.
+//! Group commit: requests that arrive while a batch is being processed form the next one. The
+//! busier a server is, the more requests share a call, and a request alone never waits for others.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
-/// Batches processed at the same time. A second one starts only if it is full, because two half batches cost more than
-/// waiting for one.
+/// Batches processed at the same time. A second one starts only if it is full, because two half
+/// batches cost more than waiting for one.
 const MAX_CONCURRENT: usize = 2;
 const MAX_REQUESTS: usize = 128;
 /// A larger request is processed alone.
@@ -60,8 +60,9 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
         }))
     }
 
-    /// Adds a request of this size to the next batch and returns its result. A request whose future is dropped before
-    /// its batch starts is left out; after that, it is processed all the same. `None` if `process` panicked.
+    /// Adds a request of this size to the next batch and returns its result. A request whose future
+    /// is dropped before its batch starts is left out; after that, it is processed all the same.
+    /// `None` if `process` panicked.
     pub(crate) async fn submit(&self, request: Q, bytes: usize) -> Option<R> {
         let (reply, result) = oneshot::channel();
         if self.0.add(Waiting {
@@ -77,7 +78,8 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
 
 async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
     loop {
-        // Tasks that are ready to run may submit requests too. Otherwise the first one would get a batch of its own.
+        // Tasks that are ready to run may submit requests too. Otherwise the first one would get a
+        // batch of its own.
         yield_now().await;
         let Some(batch) = shared.next_batch() else {
             return;
@@ -141,8 +143,8 @@ impl<Q, R> Queue<Q, R> {
     }
 }
 
-/// The distinct requests in order of arrival, each with its number of occurrences, and for each request the index of
-/// its distinct one.
+/// The distinct requests in order of arrival, each with its number of occurrences, and for each
+/// request the index of its distinct one.
 #[cfg(feature = "cluster")]
 pub(crate) fn group<Q: Clone + Eq + std::hash::Hash>(
     requests: Vec<Q>,
@@ -209,7 +211,8 @@ mod tests {
         assert_eq!(others, [(2, 4), (3, 4), (4, 4), (5, 4)]);
     }
 
-    /// A thread of this runtime polls a task that was just spawned before those that have been ready for longer.
+    /// A thread of this runtime polls a task that was just spawned before those that have been
+    /// ready for longer.
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn the_requests_of_tasks_that_are_ready_share_a_batch() {
         let batcher = echo(&Arc::new(Semaphore::new(3)));

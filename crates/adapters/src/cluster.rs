@@ -1,7 +1,8 @@
-//! Opens the ports on the servers of a cluster: MySQL or MariaDB, Redis, RabbitMQ and Elasticsearch.
+//! Opens the ports on the servers of a cluster: MySQL or MariaDB, Redis, RabbitMQ and
+//! Elasticsearch.
 //!
-//! Opening does not wait for any server, so programs and servers may start in any order. `health_of_api`
-//! and `health_of_worker` report which servers respond.
+//! Opening does not wait for any server, so programs and servers may start in any order.
+//! `health_of_api` and `health_of_worker` report which servers respond.
 
 use crate::elasticsearch::ElasticIndex;
 use crate::memory::limiter::MemoryLimiter;
@@ -16,8 +17,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time after which the publish of a request has certainly ended, counted from when the request took its
-/// number. Longer than RabbitMQ's deadline for a publish, which includes the wait for a slot.
+/// The time after which the publish of a request has certainly ended, counted from when the request
+/// took its number. Longer than RabbitMQ's deadline for a publish, which includes the wait for a
+/// slot.
 const MAX_PUBLISH_DURATION: Duration = Duration::from_secs(7);
 
 /// The settings of a process, apart from the addresses of the servers.
@@ -117,9 +119,10 @@ pub fn mysql_settings(servers: &Servers, connections: u32) -> MysqlSettings {
 }
 
 impl Cluster {
-    /// The API needs MySQL, RabbitMQ and Redis to become ready. Afterwards it stays ready without them, and
-    /// only the requests that need a missing server fail with 503. Otherwise the loss of one server
-    /// would make every process unready, and a load balancer would also stop the requests that still work.
+    /// The API needs MySQL, RabbitMQ and Redis to become ready. Afterwards it stays ready without
+    /// them, and only the requests that need a missing server fail with 503. Otherwise the loss of
+    /// one server would make every process unready, and a load balancer would also stop the
+    /// requests that still work.
     pub fn health_of_api(&self) -> Health {
         self.health(Required::AtStart, Required::Never)
     }
@@ -159,8 +162,9 @@ impl Cluster {
         Health::new(probes)
     }
 
-    /// Waits until Redis knows which requests with an idempotency key were confirmed, and for running reservations of
-    /// numbers. Then closes the database connections. No other work may be in progress.
+    /// Waits until Redis knows which requests with an idempotency key were confirmed, and for
+    /// running reservations of numbers. Then closes the database connections. No other work may be
+    /// in progress.
     pub async fn close(&self) -> Result<()> {
         let closed = self.worker_ports.numbers.close().await;
         self.store.close().await;

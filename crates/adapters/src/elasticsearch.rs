@@ -1,12 +1,14 @@
-//! `Search` on Elasticsearch 8 and 9, with core features only: no scripts, no plugins, no server-side copies.
+//! `Search` on Elasticsearch 8 and 9, with core features only: no scripts, no plugins, no
+//! server-side copies.
 //!
-//! Programs use an alias, `<prefix>-messages`, so that the index behind it can be rebuilt while they run.
-//! Writes are versioned, so their order and repetition do not matter; a removed message leaves a tombstone.
-//! Responses are limited in time, and by pages and filters in size. A partial response is never treated as a
-//! complete one.
+//! Programs use an alias, `<prefix>-messages`, so that the index behind it can be rebuilt while
+//! they run. Writes are versioned, so their order and repetition do not matter; a removed message
+//! leaves a tombstone. Responses are limited in time, and by pages and filters in size. A partial
+//! response is never treated as a complete one.
 //!
-//! `server` sets up the client, `schema` defines the documents, `bulk` writes, `find` searches, `compare` lists
-//! what the index contains, `alias` combines these four, and `indices` creates, swaps and removes indices.
+//! `server` sets up the client, `schema` defines the documents, `bulk` writes, `find` searches,
+//! `compare` lists what the index contains, `alias` combines these four, and `indices` creates,
+//! swaps and removes indices.
 
 mod alias;
 mod bulk;
@@ -60,8 +62,9 @@ struct RebuildCheck {
 }
 
 impl ElasticIndex {
-    /// Does not connect to the server yet. `prefix` starts the names of all indices and aliases. `Invalid`
-    /// for an unusable prefix or address, or for an address without TLS unless `trust.plaintext` allows it.
+    /// Does not connect to the server yet. `prefix` starts the names of all indices and aliases.
+    /// `Invalid` for an unusable prefix or address, or for an address without TLS unless
+    /// `trust.plaintext` allows it.
     pub fn open(endpoint: &Endpoint, prefix: &str) -> Result<Self> {
         let names = Names::new(prefix).ok_or_else(|| {
             let problem = format!("{prefix:?} is not a valid prefix for the names of indices");
@@ -89,7 +92,8 @@ impl ElasticIndex {
         }
     }
 
-    /// Creates an empty index if there is none. Safe to repeat, and to call from several processes at once.
+    /// Creates an empty index if there is none. Safe to repeat, and to call from several processes
+    /// at once.
     pub async fn ensure(&self) -> Result<()> {
         self.inner.indices.ensure().await
     }
@@ -110,8 +114,8 @@ impl Inner {
         }
     }
 
-    /// Writes to the index that is being built. This happens before the write to the current index: if the
-    /// new one replaces it in between, it already has these writes.
+    /// Writes to the index that is being built. This happens before the write to the current index:
+    /// if the new one replaces it in between, it already has these writes.
     async fn write_next(
         &self,
         writes: &[IndexWrite],

@@ -1,4 +1,5 @@
-//! Opens the ports for a single process on one directory: SQLite, a queue in memory, and a tantivy index.
+//! Opens the ports for a single process on one directory: SQLite, a queue in memory, and a tantivy
+//! index.
 
 use crate::memory::applications::MemoryApplications;
 use crate::memory::limiter::MemoryLimiter;

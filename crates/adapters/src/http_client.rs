@@ -11,7 +11,8 @@ pub(crate) fn builder() -> ClientBuilder {
     Client::builder()
 }
 
-/// The causes of an error, the most specific one last. The text of the error itself only names the step that failed.
+/// The causes of an error, the most specific one last. The text of the error itself only names the
+/// step that failed.
 pub(crate) fn causes(error: &reqwest::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
     // Without this `&`, each cause would only live as long as the reference to the one before it.
     successors(error.source(), |&cause| cause.source())

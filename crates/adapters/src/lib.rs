@@ -1,5 +1,6 @@
 //! Implementations of the ports. `open_cluster` selects those on MySQL, Redis, RabbitMQ and
-//! Elasticsearch (feature `cluster`), `open_embedded` those of a single process (feature `embedded`).
+//! Elasticsearch (feature `cluster`), `open_embedded` those of a single process (feature
+//! `embedded`).
 
 mod batcher;
 #[cfg(feature = "cluster")]

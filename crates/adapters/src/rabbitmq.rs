@@ -1,8 +1,9 @@
 //! `Publisher` (in `publish`) and `Subscriber` on RabbitMQ quorum queues.
 //!
-//! Publishing and consuming use separate connections: a broker that is short of memory or disk stops
-//! reading from connections that publish, which would also delay acknowledgements. Both connections are
-//! opened in the background and reopened after a loss, so servers and programs may start in any order.
+//! Publishing and consuming use separate connections: a broker that is short of memory or disk
+//! stops reading from connections that publish, which would also delay acknowledgements. Both
+//! connections are opened in the background and reopened after a loss, so servers and programs may
+//! start in any order.
 
 mod connection;
 mod consumer;
@@ -50,13 +51,13 @@ const CONNECTION_WAIT: Duration = Duration::from_secs(10);
 pub struct RabbitSettings {
     /// `amqps://user:password@host:port/vhost`.
     pub endpoint: Endpoint,
-    /// `https://user:password@host:port` of the management API. Without it the program cannot find out
-    /// whether the queues are idle, and numbers that were never stored stay unexplained.
+    /// `https://user:password@host:port` of the management API. Without it the program cannot find
+    /// out whether the queues are idle, and numbers that were never stored stay unexplained.
     pub management: Option<Endpoint>,
     /// Whether this program declares missing exchanges and queues. Workers do, the API does not.
     pub declares: bool,
-    /// The size at which a queue rejects further messages, in bytes. Existing queues keep the value they
-    /// were declared with, and declaring them with another value fails.
+    /// The size at which a queue rejects further messages, in bytes. Existing queues keep the value
+    /// they were declared with, and declaring them with another value fails.
     pub max_queue_bytes: u64,
 }
 
@@ -74,7 +75,8 @@ struct Inner {
     broker: Broker,
     publishing: Link,
     channels: Arc<Channels>,
-    /// By `Queue`, in the order of `Queue::ALL`. Commands that wait at the same time are published as one message.
+    /// By `Queue`, in the order of `Queue::ALL`. Commands that wait at the same time are published
+    /// as one message.
     batchers: [Batcher<Vec<u8>, PublishOutcome>; 3],
     slots: Arc<Semaphore>,
     /// Made with the first consumer.
@@ -90,9 +92,9 @@ struct Inner {
 }
 
 impl RabbitQueue {
-    /// Starts to connect in the background and returns at once. Must be called inside a tokio runtime.
-    /// Fails only for settings that cannot work. The connections are closed when the last clone, consumer
-    /// and delivery are dropped.
+    /// Starts to connect in the background and returns at once. Must be called inside a tokio
+    /// runtime. Fails only for settings that cannot work. The connections are closed when the last
+    /// clone, consumer and delivery are dropped.
     pub fn open(settings: RabbitSettings) -> Result<Self> {
         let broker = Broker::new(&settings.endpoint)?;
         let management = settings.management.as_ref();
@@ -127,16 +129,16 @@ impl RabbitQueue {
         })
     }
 
-    /// Declares missing exchanges and queues, now and whenever one is found missing later. Safe to repeat.
-    /// The error names an exchange or queue that exists with other arguments.
+    /// Declares missing exchanges and queues, now and whenever one is found missing later. Safe to
+    /// repeat. The error names an exchange or queue that exists with other arguments.
     pub async fn declare(&self) -> Result<()> {
         let connection = self.connection().await?;
         let declared = self.inner.topology.declare(&connection).await;
         declared.map_err(|problem| self.inner.not_set_up(&problem))
     }
 
-    /// Looks whether all exchanges and queues are there; the error names what is not. If this program declares them, it then
-    /// does so in the background.
+    /// Looks whether all exchanges and queues are there; the error names what is not. If this
+    /// program declares them, it then does so in the background.
     pub async fn check(&self) -> Result<()> {
         let connection = self.connection().await?;
         let checked = self.inner.topology.check(&connection).await;

@@ -1,8 +1,9 @@
 //! `Numbers`, `Limiter` and a cache of applications on Redis or Valkey.
 //!
-//! Redis holds only disposable data. If it is deleted or replaced by an older copy, some numbers become
-//! gaps and the store is read more often, but no number is assigned twice. The data is accessed by scripts,
-//! and all keys of a script share a hash tag, so that a script runs on one node.
+//! Redis holds only disposable data. If it is deleted or replaced by an older copy, some numbers
+//! become gaps and the store is read more often, but no number is assigned twice. The data is
+//! accessed by scripts, and all keys of a script share a hash tag, so that a script runs on one
+//! node.
 
 mod applications;
 mod connection;
@@ -32,9 +33,9 @@ pub struct RedisServer {
 }
 
 impl RedisServer {
-    /// Connects on first use, and reconnects after a loss. All keys start with `prefix` and a colon.
-    /// `Invalid` for an unusable address, for one without TLS unless `trust.plaintext` allows it, and for a
-    /// prefix that is empty or contains braces or spaces.
+    /// Connects on first use, and reconnects after a loss. All keys start with `prefix` and a
+    /// colon. `Invalid` for an unusable address, for one without TLS unless `trust.plaintext`
+    /// allows it, and for a prefix that is empty or contains braces or spaces.
     pub fn open(endpoint: &Endpoint, prefix: &str) -> Result<Self> {
         let valid = !prefix.is_empty()
             && prefix
@@ -56,8 +57,8 @@ impl RedisServer {
         })
     }
 
-    /// `Ok` if this server can assign numbers: it responds, does not evict keys when its memory is full, and
-    /// allows scripts to read its `run_id`.
+    /// `Ok` if this server can assign numbers: it responds, does not evict keys when its memory is
+    /// full, and allows scripts to read its `run_id`.
     pub async fn ready(&self) -> Result<()> {
         const EVICTS: &str =
             "it evicts keys when its memory is full; set its maxmemory-policy to noeviction";
@@ -99,7 +100,8 @@ impl RedisServer {
         Error::unavailable(PART, format!("{}: {why}", self.connection.address()))
     }
 
-    /// The key of the current number block of `scope`. The same record also contains whether the chat exists.
+    /// The key of the current number block of `scope`. The same record also contains whether the
+    /// chat exists.
     fn sequence_key(&self, scope: Scope) -> String {
         format!("{}:seq:{{{}}}", self.prefix, tag(scope))
     }

@@ -1,4 +1,5 @@
-//! Reserves blocks of numbers for all callers. Requests that arrive during a transaction share the next one.
+//! Reserves blocks of numbers for all callers. Requests that arrive during a transaction share the
+//! next one.
 
 use crate::batcher::Batcher;
 use model::error::{Error, Result};

@@ -1,9 +1,10 @@
-//! The store: `Applications`, `Members`, `Reader`, `GlobalReader`, `Writer`, `ChangeLog`, `Webhooks`, `Sequences` and
-//! `Upkeep` in SQL.
+//! The store: `Applications`, `Members`, `Reader`, `GlobalReader`, `Writer`, `ChangeLog`,
+//! `Webhooks`, `Sequences` and `Upkeep` in SQL.
 //!
 //! One implementation over sqlx's `Any` driver. Apart from opening and migrating a database, all
-//! differences between databases are in `Dialect`. Statements use no RETURNING and no INSERT IGNORE, and an
-//! upsert only to add to a number (`Dialect::or_add_to_count`): a SELECT or a `Conflict` shows which rows exist.
+//! differences between databases are in `Dialect`. Statements use no RETURNING and no INSERT
+//! IGNORE, and an upsert only to add to a number (`Dialect::or_add_to_count`): a SELECT or a
+//! `Conflict` shows which rows exist.
 
 mod applications;
 mod bind;
@@ -73,7 +74,8 @@ struct Backend {
     dialect: &'static Dialect,
     /// The address of the server without credentials; `None` for a database in this process.
     address: Option<Arc<str>>,
-    /// Checks that the server accepts a new connection, once for all callers that wait. `None` without a server.
+    /// Checks that the server accepts a new connection, once for all callers that wait. `None`
+    /// without a server.
     probe: Option<Batcher<(), Result<()>>>,
     statement_timeout: Duration,
 }

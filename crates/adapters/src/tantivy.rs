@@ -1,13 +1,15 @@
 //! The search index of a single process: tantivy, in its own directory beside the database.
 //!
-//! The index is disposable: the messages that a search finds are read from the database, and a directory
-//! that cannot be read is replaced by an empty index, which the comparison with the database at startup
-//! fills. A write is committed and visible when it returns. There is one tantivy writer. It is created on
-//! demand, and dropped after an error, so that writing works again as soon as a full disk has space. It is
-//! also dropped after a while without writes, because its threads hold tens of megabytes.
+//! The index is disposable: the messages that a search finds are read from the database, and a
+//! directory that cannot be read is replaced by an empty index, which the comparison with the
+//! database at startup fills. A write is committed and visible when it returns. There is one
+//! tantivy writer. It is created on demand, and dropped after an error, so that writing works again
+//! as soon as a full disk has space. It is also dropped after a while without writes, because its
+//! threads hold tens of megabytes.
 //!
-//! `files` opens the directory, `schema` defines the documents, `write` keeps versions in order, `find` and `typos`
-//! answer queries, `compare` lists what the index contains. File access runs on blocking threads.
+//! `files` opens the directory, `schema` defines the documents, `write` keeps versions in order,
+//! `find` and `typos` answer queries, `compare` lists what the index contains. File access runs on
+//! blocking threads.
 
 mod compare;
 mod files;
@@ -35,7 +37,8 @@ pub struct TantivyIndex {
     inner: Arc<Inner>,
     /// Allows as many queries at once as there are cores: more would only cost memory.
     query_permits: Arc<Semaphore>,
-    /// An index by older rules. While it exists, queries use it, because this one is not complete yet.
+    /// An index by older rules. While it exists, queries use it, because this one is not complete
+    /// yet.
     older: Arc<Mutex<Option<TantivyIndex>>>,
     dir: PathBuf,
 }
@@ -55,10 +58,10 @@ struct Inner {
 }
 
 impl TantivyIndex {
-    /// Opens the index in `dir`. A directory that is missing, damaged or of another schema becomes an
-    /// empty index, with a warning for the latter two. An index by older rules is kept beside a new one until
-    /// `mark_complete`. `Unavailable` when the directory cannot be written.
-    /// Blocks; reads every file once to verify its checksum.
+    /// Opens the index in `dir`. A directory that is missing, damaged or of another schema becomes
+    /// an empty index, with a warning for the latter two. An index by older rules is kept beside a
+    /// new one until `mark_complete`. `Unavailable` when the directory cannot be written. Blocks;
+    /// reads every file once to verify its checksum.
     pub fn open(dir: &Path) -> Result<Self> {
         files::set_aside_older(dir).map_err(unavailable)?;
         let index = match files::open(dir).map_err(unavailable)? {
@@ -95,10 +98,10 @@ impl TantivyIndex {
         self.older.lock().clone()
     }
 
-    /// Waits for running merges. Needed only if the same process opens the index again: a merge continues
-    /// after the index is dropped, although tantivy has already released its lock, and would undo what the
-    /// new writer has committed. A process that is about to exit can skip this, which takes seconds for a
-    /// large index.
+    /// Waits for running merges. Needed only if the same process opens the index again: a merge
+    /// continues after the index is dropped, although tantivy has already released its lock, and
+    /// would undo what the new writer has committed. A process that is about to exit can skip this,
+    /// which takes seconds for a large index.
     pub async fn close(self) -> Result<()> {
         let older = self.older();
         blocking(move || {

@@ -1,7 +1,8 @@
 //! `WebhookClient` over HTTP. It follows no redirects, and never connects to the internal network.
 //!
-//! The HTTP client gets its addresses from a resolver that leaves out the others. So the address that was checked is the one
-//! that it connects to, whatever the name resolves to a moment later. Each request has a connection of its own.
+//! The HTTP client gets its addresses from a resolver that leaves out the others. So the address
+//! that was checked is the one that it connects to, whatever the name resolves to a moment later.
+//! Each request has a connection of its own.
 
 use crate::http_client::{self, causes};
 use async_trait::async_trait;
@@ -112,7 +113,8 @@ impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let allowed = Arc::clone(&self.0);
         Box::pin(async move {
-            // A name that does not exist gets the same error as an internal one, so that tenants cannot find out which exist.
+            // A name that does not exist gets the same error as an internal one, so that tenants
+            // cannot find out which exist.
             let found = tokio::net::lookup_host((name.as_str(), 0)).await;
             let found: Vec<SocketAddr> = found.map(Iterator::collect).unwrap_or_default();
             let mut addresses = found

@@ -33,8 +33,9 @@ pub struct LoggedChange {
 
 /// Identifies a change in the log of an application: `48213-9f3a01c7`.
 ///
-/// Positions have no holes. All changes of a transaction have the same random mark. It tells a reader whether the change at
-/// its last position is still the one that it has seen: after a restore, another one can be there.
+/// Positions have no holes. All changes of a transaction have the same random mark. It tells a
+/// reader whether the change at its last position is still the one that it has seen: after a
+/// restore, another one can be there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventId {
     pub position: u64,

@@ -1,5 +1,5 @@
-//! Reads the wall clock and draws random bits. Pure code does not call this module: it takes both as
-//! arguments.
+//! Reads the wall clock and draws random bits. Pure code does not call this module: it takes both
+//! as arguments.
 
 use crate::Millis;
 use rand::Rng;
@@ -15,7 +15,8 @@ pub fn now() -> Millis {
     Millis::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// Cryptographically strong random bytes (`rand`'s thread generator, seeded by the operating system).
+/// Cryptographically strong random bytes (`rand`'s thread generator, seeded by the operating
+/// system).
 pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     rand::rng().fill_bytes(&mut bytes);

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 use tokio::time::Instant;
 
-/// The version of the command format that this program writes. A worker gives commands of a newer version
-/// back to the queue, for a newer worker.
+/// The version of the command format that this program writes. A worker gives commands of a newer
+/// version back to the queue, for a newer worker.
 pub const VERSION: u16 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,8 +109,8 @@ pub struct CreateMessage {
     /// The creation time that an import specified; otherwise equal to `accepted_at`.
     pub created_at: Millis,
     pub accepted_at: Millis,
-    /// The number was taken by an earlier request with the same idempotency key, so it may have been
-    /// recorded as a gap since.
+    /// The number was taken by an earlier request with the same idempotency key, so it may have
+    /// been recorded as a gap since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retried: bool,
 }
@@ -142,7 +142,8 @@ pub struct DeleteMessage {
     pub accepted_at: Millis,
 }
 
-/// Messages whose current rows are to be indexed. The command contains only keys, so the queue stays small.
+/// Messages whose current rows are to be indexed. The command contains only keys, so the queue
+/// stays small.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexRows {
     pub rows: Vec<MessageKey>,
@@ -187,7 +188,8 @@ impl Command {
         }
     }
 
-    /// The application that the command belongs to; `None` for index commands, which may span several.
+    /// The application that the command belongs to; `None` for index commands, which may span
+    /// several.
     pub fn app(&self) -> Option<AppId> {
         match self {
             Self::CreateChat(command) => Some(command.key.app),
@@ -200,7 +202,8 @@ impl Command {
         }
     }
 
-    /// The condition of an edit or delete, if it has one, and the chat and revision that identify this command.
+    /// The condition of an edit or delete, if it has one, and the chat and revision that identify
+    /// this command.
     pub fn condition(&self) -> Option<(ChatKey, Rev, &IfMatch)> {
         let (chat, rev, if_match) = match self {
             Self::EditChat(command) => (command.key, command.rev, &command.if_match),

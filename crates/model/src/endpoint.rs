@@ -18,7 +18,8 @@ pub struct Servers {
     /// The prefix of all keys in Redis and of the names of search indices.
     pub key_prefix: String,
     pub numbering: Numbering,
-    /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file itself.
+    /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file
+    /// itself.
     pub mysql_ca_file: Option<String>,
 }
 
@@ -29,8 +30,8 @@ pub enum Numbering {
     Mysql,
 }
 
-/// How to connect to a server. The URL contains a password, so `Debug` hides it, and logs and errors contain only
-/// the address without credentials.
+/// How to connect to a server. The URL contains a password, so `Debug` hides it, and logs and
+/// errors contain only the address without credentials.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     /// `scheme://user:password@host:port/path`.
@@ -40,9 +41,11 @@ pub struct Endpoint {
 
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
-    /// Certificate authorities (PEM) that may sign the server's certificate. `None`: those of the system.
+    /// Certificate authorities (PEM) that may sign the server's certificate. `None`: those of the
+    /// system.
     pub ca_pem: Option<Vec<u8>>,
-    /// Whether connections without TLS are allowed. If they are, the URL decides whether TLS is used.
+    /// Whether connections without TLS are allowed. If they are, the URL decides whether TLS is
+    /// used.
     pub plaintext: bool,
 }
 
@@ -53,14 +56,16 @@ impl Endpoint {
         let Some((scheme, rest)) = url.split_once("://") else {
             return "the address".to_owned();
         };
-        // If the password is not encoded, it can contain any character, but the host follows the last @.
+        // If the password is not encoded, it can contain any character, but the host follows the
+        // last @.
         let rest = rest.rsplit_once('@').map_or(rest, |(_, rest)| rest);
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
         format!("{scheme}://{host}")
     }
 
-    /// Whether connections use TLS. `tls` is the scheme of a URL with TLS; without its last letter it is that of one
-    /// without TLS, which `Trust::plaintext` has to allow. Any other URL is not valid.
+    /// Whether connections use TLS. `tls` is the scheme of a URL with TLS; without its last letter
+    /// it is that of one without TLS, which `Trust::plaintext` has to allow. Any other URL is not
+    /// valid.
     pub fn uses_tls(&self, tls: &str) -> Result<bool, InvalidValue> {
         let (scheme, _) = self
             .url
@@ -86,8 +91,8 @@ impl Endpoint {
     }
 }
 
-/// Fails if the user or the password in a URL contains a character that has to be percent-encoded. Otherwise a part of the
-/// password would be taken for the host.
+/// Fails if the user or the password in a URL contains a character that has to be percent-encoded.
+/// Otherwise a part of the password would be taken for the host.
 pub fn check_credentials(url: &str) -> Result<(), &'static str> {
     let rest = url.split_once("://").map_or("", |(_, rest)| rest);
     let end = rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len());
@@ -107,22 +112,26 @@ pub fn check_credentials(url: &str) -> Result<(), &'static str> {
     }
 }
 
-/// The keys of a Secret, or the files in a directory, that can replace a URL. Operators of servers write Secrets with these
-/// keys: https://servicebinding.io/spec/core/1.1.0/#well-known-secret-entries
+/// The keys of a Secret, or the files in a directory, that can replace a URL. Operators of servers
+/// write Secrets with these keys:
+/// https://servicebinding.io/spec/core/1.1.0/#well-known-secret-entries
 pub const URL_PARTS: [&str; 6] = ["host", "port", "username", "password", "database", "vhost"];
 
-/// The keys of RabbitMQ's Secret that also describe its management API, which has another port and no path.
+/// The keys of RabbitMQ's Secret that also describe its management API, which has another port and
+/// no path.
 pub const MANAGEMENT_URL_PARTS: [&str; 3] = ["host", "username", "password"];
 
-/// The end of the error if the database does not answer. `chat-operator` adds what the program does not know.
+/// The end of the error if the database does not answer. `chat-operator` adds what the program does
+/// not know.
 pub const CHECK_ADDRESS: &str = "check that the server runs and that the address is right";
-/// The end of the error if tables are missing or too old. It tells `chat-operator` that the database is reachable.
+/// The end of the error if tables are missing or too old. It tells `chat-operator` that the
+/// database is reachable.
 pub const RUN_MIGRATE: &str = "run chat-worker migrate";
 /// The end of the error if the server has no database with this name.
 pub const CHECK_DATABASE: &str = "check the name of the database in the address";
 
-/// Joins the values of `URL_PARTS` to a URL without a scheme: `//username:password@host:port/database`. `None` without a
-/// host.
+/// Joins the values of `URL_PARTS` to a URL without a scheme:
+/// `//username:password@host:port/database`. `None` without a host.
 pub fn join_url(part: impl Fn(&str) -> Option<String>) -> Option<String> {
     let text = |name: &str| part(name).map_or(String::new(), |text| text.trim().to_owned());
     let encoded = |name: &str| percent_encode(&text(name));
@@ -147,7 +156,8 @@ pub fn join_url(part: impl Fn(&str) -> Option<String>) -> Option<String> {
     Some(format!("//{credentials}{host}{port}{path}"))
 }
 
-/// Adds the scheme to a URL from `join_url`, and the port if it has none. Any other URL stays as it is.
+/// Adds the scheme to a URL from `join_url`, and the port if it has none. Any other URL stays as it
+/// is.
 pub fn complete_url(url: &str, scheme: &str, port: u16) -> String {
     let Some(rest) = url.strip_prefix("//") else {
         return url.to_owned();

@@ -1,7 +1,7 @@
 //! The error type of all crates, with one variant for each case that callers handle differently.
 //!
-//! The `api` crate maps each variant to an HTTP status in one function. Workers use the variant to decide
-//! whether to retry a command or to make it a dead letter.
+//! The `api` crate maps each variant to an HTTP status in one function. Workers use the variant to
+//! decide whether to retry a command or to make it a dead letter.
 
 use crate::{GapCause, Number, Uid};
 use strum::IntoStaticStr;
@@ -16,7 +16,8 @@ type Source = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Error {
-    /// The object does not exist, or it belongs to another tenant. Callers cannot distinguish the two.
+    /// The object does not exist, or it belongs to another tenant. Callers cannot distinguish the
+    /// two.
     #[error("the object does not exist")]
     NotFound,
     /// The number was assigned, but nothing will ever be stored under it.
@@ -35,7 +36,8 @@ pub enum Error {
         problem: String,
         fix: String,
     },
-    /// The database or the index can never store a value. Nothing was stored. The text is not for clients.
+    /// The database or the index can never store a value. Nothing was stored. The text is not for
+    /// clients.
     #[error("refused: {0}")]
     Refused(String),
     /// The credentials are missing or not valid.
@@ -53,7 +55,8 @@ pub enum Error {
     /// The idempotency key was used before, for a different request.
     #[error("the idempotency key was used for another request")]
     IdempotencyMismatch,
-    /// The object is not in a state for which the edit or delete was requested. Nothing was changed.
+    /// The object is not in a state for which the edit or delete was requested. Nothing was
+    /// changed.
     #[error("the object was changed, or the condition names another state")]
     PreconditionFailed,
     /// The application may not store as much more as the request needs. Nothing was stored.
@@ -73,8 +76,8 @@ pub enum Error {
     /// The broker had no queue for the command. Nothing was stored.
     #[error("the broker had no queue for the command")]
     Unroutable,
-    /// The command may or may not have been stored. A retry with the same idempotency key finds out, and so does
-    /// reading this number later.
+    /// The command may or may not have been stored. A retry with the same idempotency key finds
+    /// out, and so does reading this number later.
     #[error("it is unknown whether the command was stored")]
     OutcomeUnknown {
         number: Option<Number>,
@@ -96,7 +99,8 @@ pub enum Error {
     Internal(#[source] Source),
 }
 
-/// Why the token of a user is not valid. Clients see these texts. All but the first are about a token that this system has signed.
+/// Why the token of a user is not valid. Clients see these texts. All but the first are about a
+/// token that this system has signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidUserToken {
     #[error("is incomplete, was changed, or was signed with another CHAT_SIGNING_KEY")]
@@ -128,8 +132,8 @@ impl Error {
         }
     }
 
-    /// Copies this error for another caller that waited for the same operation, since `Error` is not
-    /// `Clone`. All variants but `OutcomeUnknown`, `Busy` and `Unavailable` become `Internal`.
+    /// Copies this error for another caller that waited for the same operation, since `Error` is
+    /// not `Clone`. All variants but `OutcomeUnknown`, `Busy` and `Unavailable` become `Internal`.
     #[must_use]
     pub fn copy_for_another_caller(&self) -> Self {
         match self {

@@ -32,8 +32,8 @@ impl AppId {
 }
 
 /// Proof that a caller may read and write one application. Only authentication creates it
-/// (`clippy.toml` forbids it elsewhere), so a query that requires a `TenantId` cannot be called with
-/// an id from a request.
+/// (`clippy.toml` forbids it elsewhere), so a query that requires a `TenantId` cannot be called
+/// with an id from a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TenantId(AppId);
 
@@ -48,7 +48,8 @@ impl TenantId {
 }
 
 /// The public identifier of an application: 16 random bytes as 26 characters of Crockford's base32
-/// (<https://www.crockford.com/base32.html>). Case-sensitive: only the canonical upper case is valid.
+/// (<https://www.crockford.com/base32.html>). Case-sensitive: only the canonical upper case is
+/// valid.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token([u8; 26]);
 
@@ -152,8 +153,8 @@ impl fmt::Display for Number {
     }
 }
 
-/// The revision of a row: 0 when created, then the highest revision of the changes applied to it. Revisions
-/// are unique and rising within one chat.
+/// The revision of a row: 0 when created, then the highest revision of the changes applied to it.
+/// Revisions are unique and rising within one chat.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -187,8 +188,9 @@ impl From<Number> for Rev {
     }
 }
 
-/// The revisions of the fields of a chat or message. Together they identify its state. Its `Rev` does not: an edit of one
-/// field may be applied after a newer edit of the other, and then the highest revision stays the same.
+/// The revisions of the fields of a chat or message. Together they identify its state. Its `Rev`
+/// does not: an edit of one field may be applied after a newer edit of the other, and then the
+/// highest revision stays the same.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldRevs {
     /// The revision of a chat's name or of a message's content.
@@ -214,8 +216,9 @@ pub enum IfMatch {
 }
 
 impl IfMatch {
-    /// Whether an edit or delete with revision `rev` is applied to an object in this state. A state with a higher revision
-    /// never matches: the edit would be ignored there. This can only happen while two Redis masters are active.
+    /// Whether an edit or delete with revision `rev` is applied to an object in this state. A state
+    /// with a higher revision never matches: the edit would be ignored there. This can only happen
+    /// while two Redis masters are active.
     pub fn matches(&self, rev: Rev, state: FieldRevs) -> bool {
         match self {
             Self::Any => true,
@@ -226,8 +229,8 @@ impl IfMatch {
     }
 }
 
-/// The id of a chat or message, `id` in JSON. It is chosen before the create is queued, so that a create
-/// that is delivered twice is recognized as the same.
+/// The id of a chat or message, `id` in JSON. It is chosen before the create is queued, so that a
+/// create that is delivered twice is recognized as the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Uid(Uuid);
@@ -241,8 +244,8 @@ impl Uid {
         Self(uuid::Builder::from_unix_timestamp_millis(millis, &bytes).into_uuid())
     }
 
-    /// For a create with an idempotency key: the first 16 bytes of its HMAC with the bits of UUIDv8 set
-    /// (RFC 9562, 5.8), so the same key always gives the same id.
+    /// For a create with an idempotency key: the first 16 bytes of its HMAC with the bits of UUIDv8
+    /// set (RFC 9562, 5.8), so the same key always gives the same id.
     pub fn from_digest(bytes: [u8; 16]) -> Self {
         Self(uuid::Builder::from_custom_bytes(bytes).into_uuid())
     }
@@ -262,13 +265,15 @@ impl fmt::Display for Uid {
     }
 }
 
-/// Distinguishes requests with the same idempotency key: SHA-256 over the parsed request, truncated to 16 bytes.
+/// Distinguishes requests with the same idempotency key: SHA-256 over the parsed request, truncated
+/// to 16 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Fingerprint([u8; 16]);
 
 impl Fingerprint {
-    /// Each part is hashed with its length, so that `ab`, `c` and `a`, `bc` have different fingerprints.
+    /// Each part is hashed with its length, so that `ab`, `c` and `a`, `bc` have different
+    /// fingerprints.
     pub fn of(parts: &[&[u8]]) -> Self {
         let mut hash = Sha256::new();
         for part in parts {
@@ -307,8 +312,8 @@ impl Millis {
         Self(self.0 + millis)
     }
 
-    /// Parses an RFC 3339 time and truncates it to milliseconds. `None` if it is malformed, before 1970 or
-    /// after 9999.
+    /// Parses an RFC 3339 time and truncates it to milliseconds. `None` if it is malformed, before
+    /// 1970 or after 9999.
     pub fn parse_rfc3339(text: &str) -> Option<Self> {
         let moment = time::OffsetDateTime::parse(text, &Rfc3339).ok()?;
         let millis = i64::try_from(moment.unix_timestamp_nanos().div_euclid(1_000_000)).ok()?;

@@ -1,10 +1,12 @@
-//! Metadata: a JSON object that clients attach to chats and messages. ChatSystem does not interpret it.
+//! Metadata: a JSON object that clients attach to chats and messages. ChatSystem does not interpret
+//! it.
 
 use crate::InvalidValue;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// A JSON object, kept as compact text. Its numbers keep the digits that were sent, which a float would lose.
+/// A JSON object, kept as compact text. Its numbers keep the digits that were sent, which a float
+/// would lose.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Metadata(Box<RawValue>);
@@ -13,7 +15,8 @@ impl Metadata {
     pub const MAX_BYTES: usize = 8 * 1024;
     pub const MAX_DEPTH: usize = 5;
 
-    /// Parses a value from a request: an object of at most 8 KiB as compact JSON, at most five levels deep.
+    /// Parses a value from a request: an object of at most 8 KiB as compact JSON, at most five
+    /// levels deep.
     pub fn parse(text: impl AsRef<str>) -> Result<Self, InvalidValue> {
         let json = parse_object(text.as_ref()).ok_or_else(|| {
             InvalidValue::new(
@@ -33,7 +36,8 @@ impl Metadata {
         ))
     }
 
-    /// Reads a value that was accepted earlier, without checking the limits. `None` if it is not a JSON object.
+    /// Reads a value that was accepted earlier, without checking the limits. `None` if it is not a
+    /// JSON object.
     pub fn from_stored(text: &str) -> Option<Self> {
         parse_object(text).map(|json| Self(json.to_owned()))
     }
@@ -100,8 +104,8 @@ fn compact(json: &str) -> Result<String, InvalidValue> {
     Ok(compact)
 }
 
-/// The number at the start of `json`. Refuses numbers that are too large for a 64-bit float, because many JSON
-/// parsers reject a whole document that contains one.
+/// The number at the start of `json`. Refuses numbers that are too large for a 64-bit float,
+/// because many JSON parsers reject a whole document that contains one.
 fn leading_number(json: &str) -> Result<&str, InvalidValue> {
     let is_part = |c: char| c.is_ascii_digit() || matches!(c, '-' | '+' | '.' | 'e' | 'E');
     let number = &json[..json.find(|c| !is_part(c)).unwrap_or(json.len())];

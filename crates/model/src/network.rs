@@ -1,4 +1,5 @@
-//! Which IP addresses belong to an internal network. Webhooks must not reach it, because their owners are tenants.
+//! Which IP addresses belong to an internal network. Webhooks must not reach it, because their
+//! owners are tenants.
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -16,7 +17,8 @@ pub struct AllowedAddresses {
     pub public: bool,
 }
 
-/// Networks that are not public (<https://www.iana.org/assignments/iana-ipv4-special-registry>), and those for multicast.
+/// Networks that are not public (<https://www.iana.org/assignments/iana-ipv4-special-registry>),
+/// and those for multicast.
 const SPECIAL_IPV4: [Ipv4Net; 15] = [
     ipv4([0, 0, 0, 0], 8),
     ipv4([10, 0, 0, 0], 8),
@@ -37,7 +39,8 @@ const SPECIAL_IPV4: [Ipv4Net; 15] = [
 ];
 /// The only public addresses of IPv6, without `SPECIAL_IPV6`.
 const GLOBAL_IPV6: Ipv6Net = ipv6([0x2000, 0, 0, 0], 3);
-/// <https://www.iana.org/assignments/iana-ipv6-special-registry>. 2002::/16 contains addresses of IPv4.
+/// <https://www.iana.org/assignments/iana-ipv6-special-registry>. 2002::/16 contains addresses of
+/// IPv4.
 const SPECIAL_IPV6: [Ipv6Net; 4] = [
     ipv6([0x2001, 0, 0, 0], 23),
     ipv6([0x2001, 0xdb8, 0, 0], 32),
@@ -74,7 +77,8 @@ impl Network {
 }
 
 impl AllowedAddresses {
-    /// Those of webhooks whose URLs have this scheme: `networks`, which may be internal, and with TLS every public address.
+    /// Those of webhooks whose URLs have this scheme: `networks`, which may be internal, and with
+    /// TLS every public address.
     pub fn of_webhooks(scheme: &str, networks: &[Network]) -> Self {
         Self {
             networks: networks.to_vec(),
@@ -82,7 +86,8 @@ impl AllowedAddresses {
         }
     }
 
-    /// Whether the host of this URL can have an allowed address. If it is a name, its addresses are not known here.
+    /// Whether the host of this URL can have an allowed address. If it is a name, its addresses are
+    /// not known here.
     pub fn may_allow(&self, url: &Url) -> bool {
         match url.host() {
             Some(Host::Ipv4(address)) => self.allow(address.into()),
@@ -116,8 +121,8 @@ fn is_public(address: IpAddr) -> bool {
     }
 }
 
-/// IPv6 addresses of the same /64 network share a bucket, because one client usually has a whole network of
-/// that size.
+/// IPv6 addresses of the same /64 network share a bucket, because one client usually has a whole
+/// network of that size.
 pub fn bucket_address(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(six) => IpAddr::V6(Ipv6Addr::from_bits(six.to_bits() & !u128::from(u64::MAX))),

@@ -33,14 +33,16 @@ pub struct Quota {
     pub bytes: Option<u64>,
 }
 
-/// How many messages an application stores, and how many bytes its chats and messages have (`text_bytes`).
+/// How many messages an application stores, and how many bytes its chats and messages have
+/// (`text_bytes`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
     pub messages: u64,
     pub bytes: u64,
 }
 
-/// The size of a chat or message, as quotas count it: names, authors, contents and metadata in UTF-8.
+/// The size of a chat or message, as quotas count it: names, authors, contents and metadata in
+/// UTF-8.
 pub fn text_bytes<'a>(texts: impl IntoIterator<Item = Option<&'a str>>) -> usize {
     texts.into_iter().flatten().map(str::len).sum()
 }

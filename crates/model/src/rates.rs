@@ -1,9 +1,9 @@
-//! Rate limiting as one pure function, GCRA (the leaky bucket as a meter, ITU-T I.371 annex A), and the
-//! setting that names the rates.
+//! Rate limiting as one pure function, GCRA (the leaky bucket as a meter, ITU-T I.371 annex A), and
+//! the setting that names the rates.
 //!
-//! The state of a bucket is one number, the *theoretical arrival time* (tat): the time at which the bucket
-//! will be empty again. A `Limiter` stores this number. Times are arguments, and all arithmetic is in whole
-//! microseconds, so that a script inside Redis computes the same.
+//! The state of a bucket is one number, the *theoretical arrival time* (tat): the time at which the
+//! bucket will be empty again. A `Limiter` stores this number. Times are arguments, and all
+//! arithmetic is in whole microseconds, so that a script inside Redis computes the same.
 
 use crate::Millis;
 
@@ -42,8 +42,8 @@ impl Rate {
         })
     }
 
-    /// The share of one of `replicas` processes that cannot share their buckets. At least one request
-    /// always fits.
+    /// The share of one of `replicas` processes that cannot share their buckets. At least one
+    /// request always fits.
     pub fn shared_by(self, replicas: u32) -> Self {
         let replicas = i64::from(replicas.max(1));
         Self {
@@ -65,8 +65,8 @@ impl Rate {
     }
 }
 
-/// One request at `now` for a bucket whose tat is `tat_us` (0 for an unused bucket). Returns the verdict
-/// and the new tat; a refused request leaves the bucket as it was.
+/// One request at `now` for a bucket whose tat is `tat_us` (0 for an unused bucket). Returns the
+/// verdict and the new tat; a refused request leaves the bucket as it was.
 pub fn take(tat_us: i64, rate: Rate, now: Millis) -> (Verdict, i64) {
     let now_us = now.get() * 1_000;
     let before = tat_us.max(now_us);
@@ -113,7 +113,8 @@ impl Rates {
         create: None,
     };
 
-    /// `off`, or `general=100/s,create=50/s` with one of the two or both. The error says what is wrong.
+    /// `off`, or `general=100/s,create=50/s` with one of the two or both. The error says what is
+    /// wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text == "off" {
             return Ok(Self::OFF);

@@ -1,11 +1,12 @@
 //! Rows as they are stored, and what a writer reads and writes in one transaction.
 //!
-//! A *stub* is a row without a uid: it exists because an edit, a delete or a message of a chat arrived before
-//! the create. A *live row* has a uid and the state `Live`; only live rows are counted. A deleted row loses
-//! its content, author and metadata, but keeps its number, uid, fingerprint, revisions and times forever.
+//! A *stub* is a row without a uid: it exists because an edit, a delete or a message of a chat
+//! arrived before the create. A *live row* has a uid and the state `Live`; only live rows are
+//! counted. A deleted row loses its content, author and metadata, but keeps its number, uid,
+//! fingerprint, revisions and times forever.
 //!
-//! An *alias* is a row for a second number of a message, assigned to a retried create. It has no uid and
-//! names the number under which the message is stored, in the same chat.
+//! An *alias* is a row for a second number of a message, assigned to a retried create. It has no
+//! uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
     AppId, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
@@ -180,14 +181,14 @@ impl MessageRow {
     }
 }
 
-/// The rows that a batch of commands needs. Except for `parents`, they are locked before anything is decided. The
-/// sets are sorted, so that all writers lock in the same order.
+/// The rows that a batch of commands needs. Except for `parents`, they are locked before anything
+/// is decided. The sets are sorted, so that all writers lock in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keys {
     pub apps: BTreeSet<AppId>,
     pub chats: BTreeSet<ChatKey>,
-    /// Chats whose messages change. Their rows only have to exist, so they are not locked: many writers can store
-    /// messages of the same chat at once.
+    /// Chats whose messages change. Their rows only have to exist, so they are not locked: many
+    /// writers can store messages of the same chat at once.
     pub parents: BTreeSet<ChatKey>,
     /// Rows with these keys; for an alias also the row that it resolves to.
     pub messages: BTreeSet<MessageKey>,
@@ -231,8 +232,9 @@ pub struct Plan {
     pub index: Vec<MessageKey>,
 }
 
-/// Whether the condition of an edit or delete held when a worker checked it. This is stored with the effect of the
-/// command, so that the condition is checked only once, and the waiting request learns the result.
+/// Whether the condition of an edit or delete held when a worker checked it. This is stored with
+/// the effect of the command, so that the condition is checked only once, and the waiting request
+/// learns the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Precondition {
     pub chat: ChatKey,
@@ -242,7 +244,8 @@ pub struct Precondition {
     pub checked_at: Millis,
 }
 
-/// A change to a count that is not yet folded into the table `counts`. The exact count is the sum of both.
+/// A change to a count that is not yet folded into the table `counts`. The exact count is the sum
+/// of both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LedgerEntry {
     pub counted: CountKey,
@@ -254,8 +257,9 @@ pub struct LedgerEntry {
 pub enum CountKey {
     ChatsOf(AppId),
     MessagesOf(ChatKey),
-    /// All messages of an application, and the bytes of its chats and messages. This is the sum of the other counts, which
-    /// a fold updates together with them, so the ledger has no entries for it.
+    /// All messages of an application, and the bytes of its chats and messages. This is the sum of
+    /// the other counts, which a fold updates together with them, so the ledger has no entries for
+    /// it.
     TotalOf(AppId),
 }
 

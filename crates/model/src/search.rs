@@ -1,9 +1,9 @@
 //! The rules of search, which are the same for every engine: which messages a query finds.
 //!
-//! `fold` makes letters equal that people consider the same, `words` splits text into tokens, `query` parses what
-//! users type and decides what matches, and `highlight` marks the matches in a text. All of it is pure. An engine
-//! indexes the result of `words` and answers a `Query` like `Query::match_tokens`. It never receives the text that
-//! the user typed.
+//! `fold` makes letters equal that people consider the same, `words` splits text into tokens,
+//! `query` parses what users type and decides what matches, and `highlight` marks the matches in a
+//! text. All of it is pure. An engine indexes the result of `words` and answers a `Query` like
+//! `Query::match_tokens`. It never receives the text that the user typed.
 
 mod fold;
 mod highlight;
@@ -17,8 +17,8 @@ pub use query::{MatchKind, Piece, Query};
 pub use typos::{Typos, distance};
 pub use words::words;
 
-/// The version of `fold` and `words`. An index remembers the version that its words were made by, and an older one is
-/// used only until a new one is complete.
+/// The version of `fold` and `words`. An index remembers the version that its words were made by,
+/// and an older one is used only until a new one is complete.
 pub const RULES_VERSION: u32 = 1;
 
 /// How text becomes tokens.
@@ -28,9 +28,9 @@ struct Rules {
     split: fn(&str) -> Vec<words::Token>,
 }
 
-/// The rules of this version, then those that the words of an index in use may still be made by. A query is understood
-/// by all of them, so that it finds as much as before while a new index is built. If you change the rules, keep the
-/// previous `fold` and `split` here for one release.
+/// The rules of this version, then those that the words of an index in use may still be made by. A
+/// query is understood by all of them, so that it finds as much as before while a new index is
+/// built. If you change the rules, keep the previous `fold` and `split` here for one release.
 const RULES: &[Rules] = &[Rules {
     fold,
     split: words::split,

@@ -39,8 +39,8 @@ pub fn tenant(app: AppId) -> TenantId {
     TenantId::authenticated(app)
 }
 
-/// One of the examples after up to four changes, or any bytes. A change replaces the text between two
-/// delimiters, such as a number or the contents of a string.
+/// One of the examples after up to four changes, or any bytes. A change replaces the text between
+/// two delimiters, such as a number or the contents of a string.
 pub fn mutated(examples: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let value = select(&VALUES[..]).prop_map(|value| value.as_bytes().to_vec());
     let replacement = prop_oneof![4 => value, 1 => vec(any::<u8>(), 0..6)];

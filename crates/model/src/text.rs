@@ -1,10 +1,10 @@
 //! Text that people write: names, content, idempotency keys, and their limits.
 //!
-//! Text is stored exactly as it was sent, without trimming or normalization. An error says what is wrong
-//! and how to fix it, in words that the API can return to its clients.
+//! Text is stored exactly as it was sent, without trimming or normalization. An error says what is
+//! wrong and how to fix it, in words that the API can return to its clients.
 //!
-//! The limits apply to requests only. Values in a queue or in the store are not checked again, because the limits
-//! may have been lowered since they were accepted.
+//! The limits apply to requests only. Values in a queue or in the store are not checked again,
+//! because the limits may have been lowered since they were accepted.
 
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +23,8 @@ impl InvalidValue {
         }
     }
 
-    /// For JSON with only one half of a surrogate pair, such as `\ud83d`. Clients send it if they cut a text in the middle
-    /// of an emoji.
+    /// For JSON with only one half of a surrogate pair, such as `\ud83d`. Clients send it if they
+    /// cut a text in the middle of an emoji.
     pub fn half_character(json: &str) -> Self {
         let place = lone_surrogate(json.strip_prefix('"').unwrap_or(json));
         Self::new(
@@ -76,9 +76,10 @@ fn refuse_nul(text: &str) -> Result<(), InvalidValue> {
     }
 }
 
-/// Whether nothing of the text can be seen: it has only white space, control characters, and characters that Unicode leaves
-/// out of the display (`Default_Ignorable_Code_Point` in
-/// <https://www.unicode.org/Public/UCD/latest/ucd/DerivedCoreProperties.txt>) or shows without ink (U+2800).
+/// Whether nothing of the text can be seen: it has only white space, control characters, and
+/// characters that Unicode leaves out of the display (`Default_Ignorable_Code_Point` in
+/// <https://www.unicode.org/Public/UCD/latest/ucd/DerivedCoreProperties.txt>) or shows without ink
+/// (U+2800).
 fn is_blank(text: &str) -> bool {
     text.chars().all(|character| {
         character.is_whitespace()
@@ -168,7 +169,8 @@ text_type!(
     parse_short_text
 );
 text_type!(
-    /// The name of a user of an application, and the author of the messages they send: 1 to 200 characters, not blank.
+    /// The name of a user of an application, and the author of the messages they send: 1 to 200
+    /// characters, not blank.
     User,
     |text| {
         let text = parse_short_text(text)?;
@@ -183,8 +185,8 @@ text_type!(
     }
 );
 text_type!(
-    /// The text of a message: at most 10,000 characters and 40,000 bytes of UTF-8. Only a message with metadata can do
-    /// without text.
+    /// The text of a message: at most 10,000 characters and 40,000 bytes of UTF-8. Only a message
+    /// with metadata can do without text.
     Content,
     |text| {
         refuse_nul(&text)?;
@@ -199,8 +201,8 @@ text_type!(
     }
 );
 text_type!(
-    /// Identifies one request of a client, so that a retry has no second effect: 1 to 255 printable ASCII
-    /// characters.
+    /// Identifies one request of a client, so that a retry has no second effect: 1 to 255 printable
+    /// ASCII characters.
     IdempotencyKey,
     |text| {
         let printable = text.bytes().all(|byte| (0x20..=0x7e).contains(&byte));

@@ -1,6 +1,7 @@
 //! The tokens of users: JSON Web Tokens (RFC 7519) that are signed with HMAC-SHA256.
 //!
-//! Only this system issues and accepts them. So all have the same header, and the algorithm is never read from a token.
+//! Only this system issues and accepts them. So all have the same header, and the algorithm is
+//! never read from a token.
 
 use crate::error::{Error, InvalidUserToken, Result};
 use crate::{KeyId, Millis, User};
@@ -26,7 +27,8 @@ struct Claims {
     key: Option<KeyId>,
 }
 
-/// The keys of `CHAT_SIGNING_KEY`. The first one signs. All are accepted, so that a key can be replaced.
+/// The keys of `CHAT_SIGNING_KEY`. The first one signs. All are accepted, so that a key can be
+/// replaced.
 #[derive(Clone, Debug, Default)]
 pub struct SigningKeys(Vec<SecretString>);
 
@@ -39,8 +41,8 @@ impl SigningKeys {
         self.0.is_empty()
     }
 
-    /// A token with which `user` can access the application `application` until `expires_at`, rounded down to a second.
-    /// `issuer`: the key with which the application asked for it.
+    /// A token with which `user` can access the application `application` until `expires_at`,
+    /// rounded down to a second. `issuer`: the key with which the application asked for it.
     pub fn issue(
         &self,
         application: &str,
@@ -64,7 +66,8 @@ impl SigningKeys {
         Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// The user for whom the token was issued, and the application's key that issued it, which may have been revoked since.
+    /// The user for whom the token was issued, and the application's key that issued it, which may
+    /// have been revoked since.
     pub fn verify(
         &self,
         token: &str,

@@ -96,8 +96,8 @@ impl WebhookUrl {
         &self.0
     }
 
-    /// Refuses a URL to which no request can ever be sent, if webhooks may reach these internal networks. What the name of a
-    /// host resolves to is checked with each request.
+    /// Refuses a URL to which no request can ever be sent, if webhooks may reach these internal
+    /// networks. What the name of a host resolves to is checked with each request.
     pub fn check_host(&self, networks: &[Network]) -> Result<(), InvalidValue> {
         let may_allow =
             |url: Url| AllowedAddresses::of_webhooks(url.scheme(), networks).may_allow(&url);

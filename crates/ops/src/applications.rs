@@ -22,7 +22,8 @@ pub enum Credential<'a> {
     Admin,
     /// A bearer token, to be compared with the application's keys.
     Key(&'a str),
-    /// The token of a user, which was verified already, but not whether the key that issued it is still valid.
+    /// The token of a user, which was verified already, but not whether the key that issued it is
+    /// still valid.
     IssuedBy(KeyId),
     Missing,
 }
@@ -31,7 +32,8 @@ pub enum Credential<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     pub tenant: TenantId,
-    /// The application's key that was sent. `None` for administrators, and if no credential is required.
+    /// The application's key that was sent. `None` for administrators, and if no credential is
+    /// required.
     pub key: Option<KeyId>,
     pub access: Access,
 }
@@ -52,11 +54,11 @@ impl Ops {
         key: Option<IdempotencyKey>,
     ) -> Result<CreatedApplication> {
         let fingerprint = Fingerprint::of(&[b"create_application", name.as_str().as_bytes()]);
-        // Idempotency keys of this request are unique across all applications. The store keeps their
-        // hashes, which have a fixed length.
+        // Idempotency keys of this request are unique across all applications. The store keeps
+        // their hashes, which have a fixed length.
         let idem_key = key.map(|key| (hex(&Sha256::digest(key.as_str())), fingerprint));
-        // A conflict means that the random id or token is taken, or that another request with the same key is creating
-        // the application.
+        // A conflict means that the random id or token is taken, or that another request with the
+        // same key is creating the application.
         let (creation, new, secret) = retry_conflicts(|| async {
             let (record, secret) = new_key(Access::Write, None, clock::now());
             let new = NewApplication {
@@ -114,8 +116,8 @@ impl Ops {
         self.ports.store.applications(start, limit).await
     }
 
-    /// Checks whether a caller may access an application. To a caller with a key, an unknown application
-    /// and a wrong, expired or revoked key look the same.
+    /// Checks whether a caller may access an application. To a caller with a key, an unknown
+    /// application and a wrong, expired or revoked key look the same.
     pub async fn authenticate(&self, token: &str, credential: Credential<'_>) -> Result<Caller> {
         // Without a credential nothing is looked up.
         let token = Token::parse(token).filter(|_| !matches!(credential, Credential::Missing));
@@ -130,8 +132,8 @@ impl Ops {
         let (key, access) = match credential {
             Credential::Open | Credential::Admin => (None, Access::Write),
             Credential::Key(sent) => {
-                // This hashes the key even if the application does not exist, so that the response time does not
-                // reveal that.
+                // This hashes the key even if the application does not exist, so that the response
+                // time does not reveal that.
                 let key = matching_key(keys, sent, clock::now()).ok_or(Error::Unauthenticated)?;
                 (Some(key.id), key.access)
             }
@@ -188,8 +190,9 @@ impl Ops {
         }
     }
 
-    /// Changes an application's keys or quota, or deletes it, and removes it from caches before and after that, in a task of
-    /// its own: the store completes a COMMIT even if the caller gives up, and no cache may keep what was read before.
+    /// Changes an application's keys or quota, or deletes it, and removes it from caches before and
+    /// after that, in a task of its own: the store completes a COMMIT even if the caller gives up,
+    /// and no cache may keep what was read before.
     pub(crate) async fn change_application<F>(
         &self,
         token: Token,

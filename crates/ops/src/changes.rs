@@ -1,7 +1,8 @@
 //! What edits and deletes have in common: conditions, and waiting until a worker has applied them.
 //!
-//! A worker checks the condition when it applies the command (`persist::plan`), and stores whether it held. The
-//! request learns the result from there, whatever happens to the command, the worker or the object meanwhile.
+//! A worker checks the condition when it applies the command (`persist::plan`), and stores whether
+//! it held. The request learns the result from there, whatever happens to the command, the worker
+//! or the object meanwhile.
 
 use crate::Ops;
 use crate::accept::outcome_unknown;
@@ -22,7 +23,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct ChangeOptions {
     /// The change is applied only if this holds.
     pub if_match: Option<IfMatch>,
-    /// How long the caller waits for the result; `None` if it does not. With `if_match` it always waits up to 10 seconds.
+    /// How long the caller waits for the result; `None` if it does not. With `if_match` it always
+    /// waits up to 10 seconds.
     pub wait: Option<Duration>,
     pub origin: Origin,
 }
@@ -31,7 +33,8 @@ pub struct ChangeOptions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change<T> {
     pub accepted: Accepted,
-    /// The object after an edit, nothing after a delete. `None` if the caller did not wait, or not long enough.
+    /// The object after an edit, nothing after a delete. `None` if the caller did not wait, or not
+    /// long enough.
     pub result: Option<T>,
 }
 
@@ -63,9 +66,9 @@ impl ChangeOptions {
 }
 
 impl Ops {
-    /// Accepts an edit or delete, and waits until a worker has applied it. `read` gets its revision,
-    /// and returns the result as soon as there is one. If there is none in time, the change remains
-    /// accepted, unless it has a condition: then its outcome is unknown.
+    /// Accepts an edit or delete, and waits until a worker has applied it. `read` gets its
+    /// revision, and returns the result as soon as there is one. If there is none in time, the
+    /// change remains accepted, unless it has a condition: then its outcome is unknown.
     pub(crate) async fn change<T, F>(
         &self,
         begun: BegunChange,
@@ -103,7 +106,8 @@ impl Ops {
         Ok(Change { accepted, result })
     }
 
-    /// Waits until a worker has checked the condition of an accepted change. Fails if it did not hold.
+    /// Waits until a worker has checked the condition of an accepted change. Fails if it did not
+    /// hold.
     async fn wait_for_check(
         &self,
         tenant: TenantId,

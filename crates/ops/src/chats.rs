@@ -111,7 +111,8 @@ impl Ops {
             && !states.contains(&chat.field_revs)
         {
             // Revisions only rise, so an earlier state never returns. For an edit this would be
-            // wrong: when it is repeated with its idempotency key, it may have been applied already.
+            // wrong: when it is repeated with its idempotency key, it may have been applied
+            // already.
             return Err(Error::PreconditionFailed);
         }
         let request = NumberRequest::for_revision(tenant, target);

@@ -1,5 +1,5 @@
-//! Maintenance of counts and deleted data: folds the ledger, purges the contents of deleted chats and
-//! applications, and audits the counts.
+//! Maintenance of counts and deleted data: folds the ledger, purges the contents of deleted chats
+//! and applications, and audits the counts.
 //!
 //! Every function may run in any number of processes at once and may be interrupted at any point.
 
@@ -17,10 +17,11 @@ const FOLD_ROWS: u32 = 5_000;
 const PURGE_ROWS: u32 = 1_000;
 /// Counts audited in one snapshot.
 const AUDIT_COUNTS: u32 = 1_000;
-/// How long the rows of a deleted application are kept, in milliseconds. By then the index has removed its
-/// messages.
+/// How long the rows of a deleted application are kept, in milliseconds. By then the index has
+/// removed its messages.
 const REMOVE_AFTER_MS: i64 = 60_000;
-/// How long revoked and expired keys are listed, in milliseconds: 30 days. The results of conditions are kept as long.
+/// How long revoked and expired keys are listed, in milliseconds: 30 days. The results of
+/// conditions are kept as long.
 pub(crate) const KEEP_KEYS_MS: i64 = 30 * 24 * 60 * 60 * 1_000;
 
 /// Folds the ledger; returns the number of folded rows.
@@ -30,7 +31,8 @@ pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {
     loop {
         let rows = retry(|| upkeep.fold(FOLD_ROWS)).await?;
         folded += u64::from(rows);
-        // On a busy system the ledger is never empty, and the purge that follows the fold would never begin.
+        // On a busy system the ledger is never empty, and the purge that follows the fold would
+        // never begin.
         if rows < FOLD_ROWS {
             break;
         }
@@ -41,17 +43,18 @@ pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {
     Ok(folded)
 }
 
-/// Deletes the rows that are still live in deleted chats and applications, and removes them from the
-/// index. Then removes the remaining rows of applications that were deleted a while ago, keys that were revoked or expired
-/// 30 days ago, and results of conditions that are as old. Returns the number of rows.
+/// Deletes the rows that are still live in deleted chats and applications, and removes them from
+/// the index. Then removes the remaining rows of applications that were deleted a while ago, keys
+/// that were revoked or expired 30 days ago, and results of conditions that are as old. Returns the
+/// number of rows.
 pub async fn purge(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<u64> {
     let mut total = 0;
     loop {
         let messages = retry(|| upkeep.to_purge(PURGE_ROWS)).await?;
         let message_count = messages.len();
-        // Publish the index command first. The indexer removes these messages, because their chat is
-        // deleted. Once they are purged, `to_purge` does not return them again, so a crash in between
-        // would leave them in the index.
+        // Publish the index command first. The indexer removes these messages, because their chat
+        // is deleted. Once they are purged, `to_purge` does not return them again, so a crash in
+        // between would leave them in the index.
         if message_count > 0 {
             let command = Command::IndexRows(IndexRows {
                 rows: messages.clone(),

@@ -6,8 +6,8 @@ use ports::turns::Turns;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Limits how many computations run at the same time: half of the cores in all, and one for each application,
-/// so that no application can occupy them for long.
+/// Limits how many computations run at the same time: half of the cores in all, and one for each
+/// application, so that no application can occupy them for long.
 pub(crate) struct CpuLimiter {
     all: Arc<Semaphore>,
     applications: Turns<AppId>,
@@ -24,8 +24,8 @@ impl Default for CpuLimiter {
 }
 
 impl CpuLimiter {
-    /// Waits for the application's turn and for a permit, and runs `work`. If the caller stops waiting, a computation that has
-    /// begun still ends.
+    /// Waits for the application's turn and for a permit, and runs `work`. If the caller stops
+    /// waiting, a computation that has begun still ends.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         tenant: TenantId,

@@ -6,8 +6,8 @@ use model::error::Result;
 use model::{EventId, TenantId, User};
 
 impl Ops {
-    /// Follows the changes of an application: those after the event `after`, or those from now on. With `user`, only those that
-    /// this user may see.
+    /// Follows the changes of an application: those after the event `after`, or those from now on.
+    /// With `user`, only those that this user may see.
     pub async fn listen(
         &self,
         tenant: TenantId,

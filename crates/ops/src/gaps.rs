@@ -1,9 +1,9 @@
-//! Finds numbers that were assigned but never stored, and records them in the gap ledger with a cause.
-//! Nothing else adds gaps to that ledger.
+//! Finds numbers that were assigned but never stored, and records them in the gap ledger with a
+//! cause. Nothing else adds gaps to that ledger.
 //!
-//! A missing number may belong to a command that is still in a queue. So a pass first marks the last assigned
-//! number of a scope. A later pass explains the numbers up to that mark, once a grace period has passed and all
-//! queues were idle at some time since.
+//! A missing number may belong to a command that is still in a queue. So a pass first marks the
+//! last assigned number of a scope. A later pass explains the numbers up to that mark, once a grace
+//! period has passed and all queues were idle at some time since.
 
 use model::error::Result;
 use model::{Gap, GapCause, Millis, Number};
@@ -11,10 +11,11 @@ use ports::retry::retry;
 use ports::{Explanation, Numbers, Subscriber, Upkeep, Watermark};
 use telemetry::metrics;
 
-/// How long a command may take to be stored. Only after that time does a missing number count as a gap.
+/// How long a command may take to be stored. Only after that time does a missing number count as a
+/// gap.
 pub const GRACE_MS: i64 = 10 * 60 * 1_000;
-/// A mark that is older is overdue. Passes may be scheduled as rarely as once a day, and each one explains
-/// what the previous one has marked.
+/// A mark that is older is overdue. Passes may be scheduled as rarely as once a day, and each one
+/// explains what the previous one has marked.
 const OVERDUE_MS: i64 = 26 * 60 * 60 * 1_000;
 const SCOPES_PER_PAGE: u32 = 500;
 /// About how many gaps are recorded in one transaction.
@@ -53,8 +54,8 @@ pub async fn run_pass(
                 seen.push((watermark.scope, last_assigned));
             }
         }
-        // Write the explanations before the new marks: a scope takes a new mark only after its old one was
-        // explained.
+        // Write the explanations before the new marks: a scope takes a new mark only after its old
+        // one was explained.
         explanations.write().await?;
         if !seen.is_empty() {
             retry(|| ledger.set_marks(&seen, now)).await?;
@@ -83,8 +84,8 @@ pub async fn explain_all_at_start(ledger: &dyn Upkeep, now: Millis) -> Result<u6
     }
 }
 
-/// The number of scopes whose gaps should have been explained long ago. The cause is a queue that is never idle,
-/// or passes that fail or are suspended.
+/// The number of scopes whose gaps should have been explained long ago. The cause is a queue that
+/// is never idle, or passes that fail or are suspended.
 pub async fn overdue(ledger: &dyn Upkeep, now: Millis) -> Result<u64> {
     let (mut overdue, mut after) = (0, None);
     loop {
@@ -151,8 +152,9 @@ impl<'a> Explanations<'a> {
     }
 }
 
-/// Explains every missing number above `watermark.explained`, up to `through`. `last_block_is_lost`:
-/// no process holds the last block any more, so a gap that reaches its end is the lost rest of that block.
+/// Explains every missing number above `watermark.explained`, up to `through`.
+/// `last_block_is_lost`: no process holds the last block any more, so a gap that reaches its end is
+/// the lost rest of that block.
 async fn explain(
     explanations: &mut Explanations<'_>,
     watermark: &Watermark,
@@ -176,7 +178,8 @@ async fn explain(
         let present = ledger
             .present(scope, from, through, NUMBERS_PER_PAGE)
             .await?;
-        // A full page may be followed by more numbers, so only the range up to its last number is known.
+        // A full page may be followed by more numbers, so only the range up to its last number is
+        // known.
         let to = if present.len() == NUMBERS_PER_PAGE as usize {
             present.last().copied().unwrap_or(through)
         } else {
@@ -211,7 +214,8 @@ fn missing_ranges(lo: u64, hi: u64, present: &[u64]) -> Vec<(u64, u64)> {
     missing
 }
 
-/// Splits a range of missing numbers into gaps by cause: up to the last jump in it, a block was lost.
+/// Splits a range of missing numbers into gaps by cause: up to the last jump in it, a block was
+/// lost.
 fn gaps((from, to): (u64, u64), jumps: &[u64], noted_at: Millis) -> impl Iterator<Item = Gap> {
     let jumps = jumps.iter().copied();
     let lost = jumps.filter(|jump| (from..=to).contains(jump)).max();

@@ -8,9 +8,10 @@ use serde::Serialize;
 use sha2::Sha256;
 
 impl Ops {
-    /// The uid of a request. With an idempotency key, it is an HMAC of the operation, the numbers of its objects and the key,
-    /// so every retry gets the same one. The salt belongs to the application and never changes. Without a key, the uid is
-    /// derived from the time and random bits.
+    /// The uid of a request. With an idempotency key, it is an HMAC of the operation, the numbers
+    /// of its objects and the key, so every retry gets the same one. The salt belongs to the
+    /// application and never changes. Without a key, the uid is derived from the time and random
+    /// bits.
     pub(crate) async fn uid(
         &self,
         tenant: TenantId,
@@ -24,7 +25,8 @@ impl Ops {
         };
         let salt = self.idem_salt(tenant).await?;
         let mut mac = Hmac::<Sha256>::new_from_slice(&salt).expect("HMAC takes keys of any length");
-        // It is clear where each part ends, because all requests of an operation have equally many objects.
+        // It is clear where each part ends, because all requests of an operation have equally many
+        // objects.
         mac.update(&(operation.len() as u64).to_be_bytes());
         mac.update(operation.as_bytes());
         for object in objects {

@@ -1,8 +1,8 @@
-//! Keeps the search index equal to the store: writes rows that changed, and compares the whole index with
-//! the store.
+//! Keeps the search index equal to the store: writes rows that changed, and compares the whole
+//! index with the store.
 //!
-//! Both may run at the same time and in any order, because index writes carry versions. `digests` reads the
-//! digests of store and index, `audit` compares without writing, and this file writes.
+//! Both may run at the same time and in any order, because index writes carry versions. `digests`
+//! reads the digests of store and index, `audit` compares without writing, and this file writes.
 
 mod audit;
 mod digests;
@@ -27,7 +27,8 @@ const INDEX_PAUSES: ExponentialBuilder = PAUSES
     .with_min_delay(Duration::from_millis(100))
     .with_max_delay(Duration::from_secs(5));
 
-/// Writes the current state of these rows to the index. Returns the keys of rows that should be retried.
+/// Writes the current state of these rows to the index. Returns the keys of rows that should be
+/// retried.
 pub async fn index_rows(
     global_reader: &dyn GlobalReader,
     search: &dyn Search,
@@ -69,9 +70,10 @@ pub struct RepairReport {
     pub rows_written: u64,
 }
 
-/// Compares store and index chat by chat, and rewrites the entries of chats that differ. Also fills an
-/// empty index. Logs its progress. An entry whose version is higher than that of its row is not repaired.
-/// That happens after an older copy of the database was restored: then the index has to be rebuilt.
+/// Compares store and index chat by chat, and rewrites the entries of chats that differ. Also fills
+/// an empty index. Logs its progress. An entry whose version is higher than that of its row is not
+/// repaired. That happens after an older copy of the database was restored: then the index has to
+/// be rebuilt.
 pub async fn repair(global_reader: &dyn GlobalReader, search: &dyn Search) -> Result<RepairReport> {
     let mut logged = Instant::now();
     let mut log_progress = |compared: RepairReport| {
@@ -88,8 +90,8 @@ pub async fn repair(global_reader: &dyn GlobalReader, search: &dyn Search) -> Re
     repair_with_progress(global_reader, search, &mut log_progress).await
 }
 
-/// Like `repair`, but calls `progress` after each chat instead of logging it. Memory use does not grow with the number of
-/// chats or messages.
+/// Like `repair`, but calls `progress` after each chat instead of logging it. Memory use does not
+/// grow with the number of chats or messages.
 pub async fn repair_with_progress(
     global_reader: &dyn GlobalReader,
     search: &dyn Search,
@@ -169,8 +171,8 @@ impl Repair<'_> {
             after = last.key.number.get();
             let keys: Vec<MessageKey> = entries.iter().map(|entry| entry.key).collect();
             let rows = self.global_reader.index_writes(&keys).await?;
-            // Compare keys and uids: after a restore, the same number may belong to different messages in
-            // the store and in the index.
+            // Compare keys and uids: after a restore, the same number may belong to different
+            // messages in the store and in the index.
             let has_row: HashSet<(MessageKey, Uid)> = rows
                 .iter()
                 .map(|write| (write.entry().key, write.entry().uid))
@@ -188,8 +190,8 @@ impl Repair<'_> {
         }
     }
 
-    /// Retries while the index is busy. Without that, the whole comparison would have to be repeated for a
-    /// few rows.
+    /// Retries while the index is busy. Without that, the whole comparison would have to be
+    /// repeated for a few rows.
     async fn write_with_retry(&self, writes: Vec<IndexWrite>) -> Result<()> {
         let search = self.search;
         let attempt = |mut writes: Vec<IndexWrite>| async move {

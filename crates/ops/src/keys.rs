@@ -1,4 +1,5 @@
-//! The keys of an application: adding, listing and revoking them, and finding the one that was sent.
+//! The keys of an application: adding, listing and revoking them, and finding the one that was
+//! sent.
 
 use crate::Ops;
 use crate::counts::KEEP_KEYS_MS;
@@ -14,7 +15,8 @@ use subtle::ConstantTimeEq;
 const MAX_LIVE_KEYS: u32 = 2;
 
 impl Ops {
-    /// Adds a key beside the old one. The secret is returned only here, so nothing is read after it was stored.
+    /// Adds a key beside the old one. The secret is returned only here, so nothing is read after it
+    /// was stored.
     pub async fn rotate_key(
         &self,
         tenant: TenantId,
@@ -77,7 +79,8 @@ impl Ops {
     }
 }
 
-/// `cs_<key id>_<43 base64url characters of 32 random bytes>`. With 256 random bits, a fast hash is safe.
+/// `cs_<key id>_<43 base64url characters of 32 random bytes>`. With 256 random bits, a fast hash is
+/// safe.
 pub(crate) fn new_key(
     access: Access,
     expires_at: Option<Millis>,

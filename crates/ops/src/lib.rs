@@ -1,7 +1,8 @@
-//! The rules of the chat: what a request or a delivery does. This crate knows only the traits in `ports`.
+//! The rules of the chat: what a request or a delivery does. This crate knows only the traits in
+//! `ports`.
 //!
-//! Handlers call the methods of `Ops`, which are spread over the files below, one subject each. The functions
-//! that a worker calls (`persist`, `index`, `counts`, `gaps`) take the ports they need.
+//! Handlers call the methods of `Ops`, which are spread over the files below, one subject each. The
+//! functions that a worker calls (`persist`, `index`, `counts`, `gaps`) take the ports they need.
 
 mod accept;
 mod applications;

@@ -1,9 +1,9 @@
 //! Live events: readers of an application learn of each change in the order of the commits.
 //!
-//! Each process reads the log of an application once for all of its readers (`feed`), and keeps the latest events in memory
-//! (`window`). A reader has only a position (`listener`). If its next event is not in memory, because it is slow or was
-//! disconnected, it reads the log by itself. So a slow reader needs no memory and delays no others, and a reader can continue
-//! on any process.
+//! Each process reads the log of an application once for all of its readers (`feed`), and keeps the
+//! latest events in memory (`window`). A reader has only a position (`listener`). If its next event
+//! is not in memory, because it is slow or was disconnected, it reads the log by itself. So a slow
+//! reader needs no memory and delays no others, and a reader can continue on any process.
 
 mod event;
 mod feed;
@@ -59,8 +59,8 @@ pub(crate) async fn events_after(
     }))
 }
 
-/// Removes changes from the logs once the next one is older than 7 days. A reader that has seen everything can therefore be
-/// away for 7 days, however old the last change is.
+/// Removes changes from the logs once the next one is older than 7 days. A reader that has seen
+/// everything can therefore be away for 7 days, however old the last change is.
 pub async fn remove_old_changes(upkeep: &dyn Upkeep, now: Millis) -> Result<()> {
     let before = now.plus(-KEEP_CHANGES_MS);
     while retry(|| upkeep.remove_changes(REMOVED_ENTRIES, before)).await? > 0 {}

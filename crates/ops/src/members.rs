@@ -8,7 +8,8 @@ use ports::Notification;
 use ports::retry::retry_conflicts;
 use std::time::Duration;
 
-/// How long a user's change waits for a message that is accepted but not stored yet: only then is its author known.
+/// How long a user's change waits for a message that is accepted but not stored yet: only then is
+/// its author known.
 const AUTHOR_WAIT: Duration = Duration::from_secs(5);
 
 impl Ops {

@@ -58,7 +58,8 @@ impl Ops {
             tenant,
             scope: Scope::Messages(chat),
             uid: self.uid(tenant, "message", &[chat.number], key).await?,
-            // With the time that was sent, not the one that is stored, which differs between retries.
+            // With the time that was sent, not the one that is stored, which differs between
+            // retries.
             fingerprint: fingerprint(key, &new),
             adds: new.usage(),
         };
@@ -167,8 +168,9 @@ impl Ops {
         self.change(begun, request, target, delete, read).await
     }
 
-    /// Refuses an edit that removes the last of text and metadata. An earlier edit that adds some may be accepted but not
-    /// applied yet, so this waits for it. `persist::plan` decides about edits that are accepted at the same time.
+    /// Refuses an edit that removes the last of text and metadata. An earlier edit that adds some
+    /// may be accepted but not applied yet, so this waits for it. `persist::plan` decides about
+    /// edits that are accepted at the same time.
     async fn refuse_emptying(
         &self,
         tenant: TenantId,

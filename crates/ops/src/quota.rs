@@ -1,7 +1,9 @@
-//! Quotas: before a request is accepted, what it adds is compared with what its application may still store.
+//! Quotas: before a request is accepted, what it adds is compared with what its application may
+//! still store.
 //!
-//! This needs no look-up: the usage was read with the keys that authenticate the request, at most a minute ago. It is as of
-//! the last fold, so an application can exceed its quota by what it sends until both are repeated.
+//! This needs no look-up: the usage was read with the keys that authenticate the request, at most a
+//! minute ago. It is as of the last fold, so an application can exceed its quota by what it sends
+//! until both are repeated.
 
 use crate::Ops;
 use crate::take_number::NumberRequest;
@@ -24,8 +26,8 @@ impl Ops {
         }
     }
 
-    /// Refuses a request that would exceed the quota. A retry is not refused: it gets the result of the first request, which
-    /// may have been accepted.
+    /// Refuses a request that would exceed the quota. A retry is not refused: it gets the result of
+    /// the first request, which may have been accepted.
     pub(crate) async fn enforce_quota(&self, request: &NumberRequest) -> Result<()> {
         let Some(known) = self.known.get(request.tenant) else {
             return Ok(());
@@ -41,8 +43,8 @@ impl Ops {
     }
 }
 
-/// The error for the first limit that `adds` would exceed. Requests that add nothing exceed none, so that an application can
-/// always delete.
+/// The error for the first limit that `adds` would exceed. Requests that add nothing exceed none,
+/// so that an application can always delete.
 fn exceeded(quota: Quota, used: Usage, adds: Usage) -> Option<Error> {
     let limits = [
         ("messages", quota.messages, used.messages, adds.messages),

@@ -1,9 +1,10 @@
 //! Rebuilds the search index beside the one in use, and fills an index that was lost.
 //!
-//! Some time after the new index was created, every process writes to both. Only then are the existing rows
-//! copied. They carry versions, so it does not matter whether a copy or a newer write comes first. The new
-//! index is put into use only after an audit has found it equal to the store. A rebuild saves no state: when
-//! it is started again, it finds the index that is being built and skips the chats that are already equal.
+//! Some time after the new index was created, every process writes to both. Only then are the
+//! existing rows copied. They carry versions, so it does not matter whether a copy or a newer write
+//! comes first. The new index is put into use only after an audit has found it equal to the store.
+//! A rebuild saves no state: when it is started again, it finds the index that is being built and
+//! skips the chats that are already equal.
 
 use crate::index::{self, IndexAudit, RepairReport};
 use model::Millis;
@@ -20,7 +21,8 @@ pub struct Progress {
     pub step: Step,
     /// Messages processed in this step so far.
     pub messages: u64,
-    /// The expected total, which is the size of the index in use; 0 when that one is missing or empty.
+    /// The expected total, which is the size of the index in use; 0 when that one is missing or
+    /// empty.
     pub of: u64,
 }
 
@@ -43,10 +45,10 @@ pub struct Rebuilt {
     pub rows_written: u64,
 }
 
-/// Builds a new index that equals the store and puts it into use. After an error, the next call continues
-/// where this one stopped. `Busy` when the new index still differs from the store after all rounds,
-/// `Conflict` when another process has finished or removed it. `timeout` is passed to the audit:
-/// `index::INDEXING_TIMEOUT`, except in tests.
+/// Builds a new index that equals the store and puts it into use. After an error, the next call
+/// continues where this one stopped. `Busy` when the new index still differs from the store after
+/// all rounds, `Conflict` when another process has finished or removed it. `timeout` is passed to
+/// the audit: `index::INDEXING_TIMEOUT`, except in tests.
 pub async fn rebuild(
     global_reader: &dyn GlobalReader,
     rebuild: &dyn Rebuild,
@@ -85,8 +87,9 @@ pub async fn rebuild(
     )))
 }
 
-/// Fills the index in use if it was created empty and not filled since, as after the first start or after
-/// the index was deleted. `None` when there was nothing to do. May run in several processes at once.
+/// Fills the index in use if it was created empty and not filled since, as after the first start or
+/// after the index was deleted. `None` when there was nothing to do. May run in several processes
+/// at once.
 pub async fn fill(
     global_reader: &dyn GlobalReader,
     search: &dyn Search,

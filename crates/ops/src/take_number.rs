@@ -83,7 +83,8 @@ impl Ops {
                     return Ok((number, EarlierRequest::Unconfirmed));
                 }
                 NumberGrant::Replay(number) => return Ok((number, EarlierRequest::Confirmed)),
-                // The earlier request may have been answered already: its response does not wait until it is settled.
+                // The earlier request may have been answered already: its response does not wait
+                // until it is settled.
                 NumberGrant::InFlight { retry_after_ms } => {
                     let Some(pause_ms) = pauses_ms.next() else {
                         return Err(Error::InFlight { retry_after_ms });
@@ -92,7 +93,8 @@ impl Ops {
                 }
                 NumberGrant::Mismatch => return Err(Error::IdempotencyMismatch),
                 NumberGrant::Gone => return Err(Error::Gone),
-                // The chat is live but is being deleted: the look-up expired before the number was taken.
+                // The chat is live but is being deleted: the look-up expired before the number was
+                // taken.
                 NumberGrant::UnknownChat if looked_up => {
                     return Err(Error::Busy("the chat may be about to be deleted".into()));
                 }
@@ -104,8 +106,8 @@ impl Ops {
         }
     }
 
-    /// Binds a chat create with an idempotency key to its number before it is published. The first binding
-    /// wins: returns the number of an earlier request with the same key, if there was one.
+    /// Binds a chat create with an idempotency key to its number before it is published. The first
+    /// binding wins: returns the number of an earlier request with the same key, if there was one.
     pub(crate) async fn bind_if_chat(
         &self,
         request: &NumberRequest,
@@ -124,7 +126,8 @@ impl Ops {
         }
     }
 
-    /// Looks up a chat that is unknown to `Numbers`, and marks it there. Fails if the chat is not live.
+    /// Looks up a chat that is unknown to `Numbers`, and marks it there. Fails if the chat is not
+    /// live.
     async fn look_up_chat(&self, request: &NumberRequest) -> Result<()> {
         let (Scope::Messages(chat) | Scope::Revs(chat)) = request.scope else {
             return Err(Error::NotFound);

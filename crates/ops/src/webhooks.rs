@@ -1,7 +1,8 @@
 //! Webhooks: the changes of an application, sent to the servers of its owner.
 //!
-//! A worker leases a webhook, sends it the changes that follow the last accepted one, and stores the result (`send`). Every
-//! request has a lease of its own, so any number of workers can do this. `schedule` decides what follows a failure.
+//! A worker leases a webhook, sends it the changes that follow the last accepted one, and stores
+//! the result (`send`). Every request has a lease of its own, so any number of workers can do this.
+//! `schedule` decides what follows a failure.
 
 mod schedule;
 mod send;

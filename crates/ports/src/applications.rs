@@ -7,16 +7,19 @@ use model::{
     Usage,
 };
 
-/// Applications and their keys. Writes are synchronous: when a method returns, the next read sees it.
+/// Applications and their keys. Writes are synchronous: when a method returns, the next read sees
+/// it.
 #[async_trait]
 pub trait Applications: Send + Sync {
-    /// Stores a new application with its first key. `Creation::Existing` when `idem_key` was used before; nothing is
-    /// stored then. `Conflict` when the id or the token is taken: retry with new random values.
+    /// Stores a new application with its first key. `Creation::Existing` when `idem_key` was used
+    /// before; nothing is stored then. `Conflict` when the id or the token is taken: retry with new
+    /// random values.
     async fn create_application(&self, new: NewApplication) -> Result<Creation>;
-    /// A live application with its exact count of chats. What it uses of its quota is as of the last fold.
+    /// A live application with its exact count of chats. What it uses of its quota is as of the
+    /// last fold.
     async fn application(&self, tenant: TenantId) -> Result<Option<Application>>;
-    /// Live applications, oldest first, and how many there are in all. A deletion moves the offset of later
-    /// applications, but not their place after another one.
+    /// Live applications, oldest first, and how many there are in all. A deletion moves the offset
+    /// of later applications, but not their place after another one.
     async fn applications(
         &self,
         start: ApplicationsStart,
@@ -26,25 +29,25 @@ pub trait Applications: Send + Sync {
     async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
-    /// Marks the application as deleted; `Upkeep` removes its contents later. False when it was deleted
-    /// before.
+    /// Marks the application as deleted; `Upkeep` removes its contents later. False when it was
+    /// deleted before.
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool>;
-    /// Adds a key. False when the application has `limit` keys already that are live when the new one is
-    /// created, or was deleted.
+    /// Adds a key. False when the application has `limit` keys already that are live when the new
+    /// one is created, or was deleted.
     async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool>;
     /// False if the key does not exist or was revoked before.
     async fn revoke_key(&self, tenant: TenantId, id: KeyId, now: Millis) -> Result<bool>;
 }
 
-/// Finds what is needed to authenticate the callers of an application, and to enforce its quota. Implementations may cache it
-/// for up to a minute.
+/// Finds what is needed to authenticate the callers of an application, and to enforce its quota.
+/// Implementations may cache it for up to a minute.
 #[async_trait]
 pub trait ApplicationRecords: Send + Sync {
     /// The live application with this token; `None` for unknown and deleted ones alike.
     async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>>;
-    /// Removes the application from the cache. What a call of `find` that has already begun reads is not cached.
-    /// Call this before its keys or its quota are changed or it is deleted, and again afterwards. If the first call
-    /// fails, the change must not begin.
+    /// Removes the application from the cache. What a call of `find` that has already begun reads
+    /// is not cached. Call this before its keys or its quota are changed or it is deleted, and
+    /// again afterwards. If the first call fails, the change must not begin.
     async fn invalidate(&self, _token: Token) -> Result<()> {
         Ok(())
     }

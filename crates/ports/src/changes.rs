@@ -6,32 +6,37 @@ use model::{AppId, Change, ChangedObject, EventId, LoggedChange, Signal};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 
-/// The log of each application: every change of a chat, a message or a member, in the order of the commits. `Writer` and
-/// `Members` write a change to it in the transaction that makes the change. The position of each change is one higher than that of the previous one.
+/// The log of each application: every change of a chat, a message or a member, in the order of the
+/// commits. `Writer` and `Members` write a change to it in the transaction that makes the change.
+/// The position of each change is one higher than that of the previous one.
 #[async_trait]
 pub trait ChangeLog: Send + Sync {
     /// The id of the last change; `EventId::START` if nothing has changed yet.
     async fn last_change(&self, app: AppId) -> Result<EventId>;
     /// The same for each of these applications that is live.
     async fn last_changes(&self, apps: &[AppId]) -> Result<HashMap<AppId, EventId>>;
-    /// The next `limit` changes after `id`; fewer only if there are no more. `None`: the change `id` is not in the log.
-    /// It is too old, or it was lost in a restore or a failover of the database.
+    /// The next `limit` changes after `id`; fewer only if there are no more. `None`: the change
+    /// `id` is not in the log. It is too old, or it was lost in a restore or a failover of the
+    /// database.
     async fn changes_after(
         &self,
         app: AppId,
         id: EventId,
         limit: usize,
     ) -> Result<Option<Vec<LoggedChange>>>;
-    /// The chats and messages that have changed, each once and in no particular order. Members are not included.
+    /// The chats and messages that have changed, each once and in no particular order. Members are
+    /// not included.
     async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<Vec<ChangedObject>>;
 }
 
-/// Notifies the processes that serve readers. A notification can be lost, so readers also look for changes without one.
+/// Notifies the processes that serve readers. A notification can be lost, so readers also look for
+/// changes without one.
 #[async_trait]
 pub trait ChangeNotifier: Send + Sync {
     /// Does not wait.
     fn notify(&self, notification: Notification);
-    /// Waits for notifications, and returns all of them as one. Only one task of each process may call this.
+    /// Waits for notifications, and returns all of them as one. Only one task of each process may
+    /// call this.
     async fn notified(&self) -> Notification;
 }
 

@@ -1,10 +1,11 @@
 //! The traits through which `ops` uses databases, queues and search engines, and their contracts.
 //!
-//! Every trait is object-safe and uses only types of the domain. Its documentation says which calls may be
-//! repeated, what is returned when nothing is found, and what each error means. `tests/ports` tests
-//! every promise against every adapter. Unless a method says otherwise, `Error::Unavailable` means that the
-//! backend does not respond and nothing was done; `Error::Busy` means that nothing was done and a retry may
-//! soon succeed; and a future that is dropped halfway has either its whole effect or none.
+//! Every trait is object-safe and uses only types of the domain. Its documentation says which calls
+//! may be repeated, what is returned when nothing is found, and what each error means.
+//! `tests/ports` tests every promise against every adapter. Unless a method says otherwise,
+//! `Error::Unavailable` means that the backend does not respond and nothing was done; `Error::Busy`
+//! means that nothing was done and a retry may soon succeed; and a future that is dropped halfway
+//! has either its whole effect or none.
 
 mod applications;
 mod bundles;

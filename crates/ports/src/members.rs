@@ -7,8 +7,8 @@ use std::collections::HashMap;
 
 #[async_trait]
 pub trait Members: Send + Sync {
-    /// Adds a user to a chat and logs that, whether the chat is stored or not. Returns false if the user is a member already.
-    /// `NotFound` if the application is deleted.
+    /// Adds a user to a chat and logs that, whether the chat is stored or not. Returns false if the
+    /// user is a member already. `NotFound` if the application is deleted.
     async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
     /// Removes a user from a chat and logs that. Returns false if the user is no member.
     async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
@@ -23,8 +23,8 @@ pub trait Members: Send + Sync {
     ) -> Result<Page<Member, User>>;
     /// The chats of a user, each with the position in the log at which the user joined it.
     async fn memberships(&self, tenant: TenantId, user: &User) -> Result<HashMap<Number, u64>>;
-    /// Records that a member has read a chat up to the message `through`, or up to the last stored one before it. The position
-    /// never falls. Returns the new position if it has risen.
+    /// Records that a member has read a chat up to the message `through`, or up to the last stored
+    /// one before it. The position never falls. Returns the new position if it has risen.
     async fn raise_read_through(
         &self,
         tenant: TenantId,
@@ -32,7 +32,8 @@ pub trait Members: Send + Sync {
         user: &User,
         through: Number,
     ) -> Result<Option<Number>>;
-    /// The live chats of a user with numbers above `after`, ascending. All counts are from one snapshot.
+    /// The live chats of a user with numbers above `after`, ascending. All counts are from one
+    /// snapshot.
     async fn chats_of_member(
         &self,
         tenant: TenantId,

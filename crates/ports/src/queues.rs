@@ -5,12 +5,12 @@ use model::Millis;
 use model::command::{DeadLetterReason, DecodeError, Envelope, Queue};
 use model::error::{Error, Result};
 
-/// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be lost any
-/// more.
+/// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be
+/// lost any more.
 #[async_trait]
 pub trait Publisher: Send + Sync {
-    /// Reserves a slot for one publish. `Busy` if none becomes free within 200 ms. Callers reserve a slot
-    /// before they take a number, so that an overloaded queue wastes no numbers.
+    /// Reserves a slot for one publish. `Busy` if none becomes free within 200 ms. Callers reserve
+    /// a slot before they take a number, so that an overloaded queue wastes no numbers.
     async fn slot(&self) -> Result<Box<dyn Slot>>;
     /// `Ok` if the queue can currently accept commands.
     async fn ready(&self) -> Result<()>;
@@ -18,8 +18,9 @@ pub trait Publisher: Send + Sync {
 
 #[async_trait]
 pub trait Slot: Send {
-    /// `Ok`: the command is confirmed. `OutcomeUnknown`: the command may be in the queue; publish it again,
-    /// which is harmless. Any other error: the command is not in the queue and never will be.
+    /// `Ok`: the command is confirmed. `OutcomeUnknown`: the command may be in the queue; publish
+    /// it again, which is harmless. Any other error: the command is not in the queue and never will
+    /// be.
     async fn publish(self: Box<Self>, envelope: Envelope) -> Result<()>;
 }
 
@@ -28,7 +29,8 @@ pub trait Slot: Send {
 pub trait Subscriber: Send + Sync {
     /// Deliveries of one queue. Several consumers of one queue share its messages.
     fn consume(&self, queue: Queue) -> Box<dyn Deliveries>;
-    /// Whether all queues were idle at some time since `moment`: no command was waiting and none was unsettled.
+    /// Whether all queues were idle at some time since `moment`: no command was waiting and none
+    /// was unsettled.
     async fn was_idle_since(&self, moment: Millis) -> Result<bool>;
 }
 
@@ -57,14 +59,15 @@ pub struct Settlement(Option<Box<dyn Settle>>);
 pub trait Settle: Send {
     /// Acknowledges the delivery: the effect of the command is committed.
     async fn ack(self: Box<Self>);
-    /// The command was not carried out completely and may be retried: it is requeued, or, if its publisher still
-    /// waits for the confirm, the publisher receives `error`.
+    /// The command was not carried out completely and may be retried: it is requeued, or, if its
+    /// publisher still waits for the confirm, the publisher receives `error`.
     async fn nack(self: Box<Self>, error: Error);
-    /// Makes a dead letter of a command that no worker can process. Returns once the command is stored in the
-    /// dead letter queue, or its publisher has received the error. Only then is the delivery acknowledged.
+    /// Makes a dead letter of a command that no worker can process. Returns once the command is
+    /// stored in the dead letter queue, or its publisher has received the error. Only then is the
+    /// delivery acknowledged.
     async fn dead_letter(self: Box<Self>, reason: DeadLetterReason, detail: String) -> Result<()>;
-    /// Called when a `Delivery` is dropped without being settled: the command is requeued, or its publisher receives
-    /// `OutcomeUnknown`.
+    /// Called when a `Delivery` is dropped without being settled: the command is requeued, or its
+    /// publisher receives `OutcomeUnknown`.
     fn abandoned(self: Box<Self>);
 }
 

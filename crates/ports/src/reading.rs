@@ -8,8 +8,8 @@ use model::{
     Token, Uid,
 };
 
-/// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact. A message is
-/// visible only if the message, its chat and its application are live.
+/// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact. A message
+/// is visible only if the message, its chat and its application are live.
 #[async_trait]
 pub trait Reader: Send + Sync {
     async fn chat(&self, tenant: TenantId, number: Number) -> Result<Lookup<Chat>>;
@@ -32,13 +32,15 @@ pub trait Reader: Send + Sync {
     ) -> Result<Lookup<MessagePage>>;
     /// Those of the messages with these keys that are live, in no particular order.
     async fn messages_by_key(&self, tenant: TenantId, keys: &[MessageKey]) -> Result<Vec<Message>>;
-    /// The message row with this uid, deleted or not. It decides what an idempotency key means, because the
-    /// uid is derived from the key.
+    /// The message row with this uid, deleted or not. It decides what an idempotency key means,
+    /// because the uid is derived from the key.
     async fn message_by_uid(&self, tenant: TenantId, uid: Uid) -> Result<Option<StoredRequest>>;
-    /// The number that `Sequences::bind_chat` has bound to this uid, whether the chat is stored or not. Without a
-    /// binding, the number of the chat with this uid: a restore loses bindings, but not the creates in the queue.
+    /// The number that `Sequences::bind_chat` has bound to this uid, whether the chat is stored or
+    /// not. Without a binding, the number of the chat with this uid: a restore loses bindings, but
+    /// not the creates in the queue.
     async fn chat_by_uid(&self, tenant: TenantId, uid: Uid) -> Result<Option<StoredRequest>>;
-    /// Whether the condition of the edit or delete with this revision held. `None` until a worker has checked it.
+    /// Whether the condition of the edit or delete with this revision held. `None` until a worker
+    /// has checked it.
     async fn precondition(&self, tenant: TenantId, chat: Number, rev: Rev) -> Result<Option<bool>>;
     /// The gaps in the message numbers of a chat that end above `after`, in ascending order.
     async fn gaps(
@@ -57,8 +59,8 @@ pub enum Lookup<T> {
     Deleted,
     /// The number is in the gap ledger: it was assigned, but nothing was ever stored under it.
     NeverStored(GapCause),
-    /// There is no row, or only a stub. Either the create is accepted but not stored yet, or the number was
-    /// never assigned; `Numbers::last_assigned` tells which.
+    /// There is no row, or only a stub. Either the create is accepted but not stored yet, or the
+    /// number was never assigned; `Numbers::last_assigned` tells which.
     Absent,
 }
 
@@ -71,10 +73,11 @@ pub enum Window {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessagePage {
     pub data: Vec<Message>,
-    /// The cursor for the next page in the same direction: the highest number read for `After`, the lowest
-    /// for `Before`. `None` on the last page.
+    /// The cursor for the next page in the same direction: the highest number read for `After`, the
+    /// lowest for `Before`. `None` on the last page.
     pub next: Option<Number>,
-    /// From the start of the window up to this number, every number is a stored row, an alias or a gap.
+    /// From the start of the window up to this number, every number is a stored row, an alias or a
+    /// gap.
     pub complete_through: u64,
 }
 

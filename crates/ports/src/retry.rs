@@ -1,4 +1,5 @@
-//! Which errors are retried, and with which pauses. What is retried here does not retry anything itself.
+//! Which errors are retried, and with which pauses. What is retried here does not retry anything
+//! itself.
 
 use backon::{ExponentialBuilder, Retryable};
 use model::error::{Error, Result};

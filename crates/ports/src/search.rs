@@ -7,14 +7,14 @@ use model::{ChatKey, MessageKey, Millis, Number, TenantId, Uid};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Finds the keys of messages by their words. The contents of a hit are read from the store, never from the
-/// index.
+/// Finds the keys of messages by their words. The contents of a hit are read from the store, never
+/// from the index.
 #[async_trait]
 pub trait Search: Send + Sync {
-    /// Writes to the index. Order and repetition do not matter: a lower version never replaces a higher
-    /// one, and between equal versions the removal wins. `query` sees them within about a second.
-    /// Returns one result per write, in order: after `Busy` and `Unavailable` a retry may succeed,
-    /// after `Refused` it cannot.
+    /// Writes to the index. Order and repetition do not matter: a lower version never replaces a
+    /// higher one, and between equal versions the removal wins. `query` sees them within about a
+    /// second. Returns one result per write, in order: after `Busy` and `Unavailable` a retry may
+    /// succeed, after `Refused` it cannot.
     async fn write(&self, writes: &[IndexWrite]) -> Result<Vec<Result<()>>>;
     async fn query(&self, request: &SearchRequest) -> Result<Hits>;
     /// The version of a message in the index; `None` when the index does not find the message.
@@ -23,38 +23,41 @@ pub trait Search: Send + Sync {
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>>;
     /// The index entries of a chat with numbers above `after`, in ascending order.
     async fn entries(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<IndexEntry>>;
-    /// The index equals the store now. If queries still use an older one that was built by other rules, it is removed.
+    /// The index equals the store now. If queries still use an older one that was built by other
+    /// rules, it is removed.
     async fn mark_complete(&self) -> Result<()> {
         Ok(())
     }
     async fn ready(&self) -> Result<()>;
 }
 
-/// Builds a new index beside the one in use, while reads and writes continue. Every method may be repeated
-/// after a crash and called by several processes at once.
+/// Builds a new index beside the one in use, while reads and writes continue. Every method may be
+/// repeated after a crash and called by several processes at once.
 #[async_trait]
 pub trait Rebuild: Send + Sync {
     /// Returns the index that is being built, or creates an empty one.
     async fn begin(&self) -> Result<NewIndex>;
-    /// How long after `begin` every process writes to the new index too. A row that is read after that time
-    /// and then written to `Search` is certainly written to both indices.
+    /// How long after `begin` every process writes to the new index too. A row that is read after
+    /// that time and then written to `Search` is certainly written to both indices.
     fn dual_write_delay(&self) -> Duration;
-    /// Puts the new index `name` into use, for all processes at once, and marks it as filled. `Conflict` when
-    /// `name` is not the index that is being built, because another process has finished or removed it.
+    /// Puts the new index `name` into use, for all processes at once, and marks it as filled.
+    /// `Conflict` when `name` is not the index that is being built, because another process has
+    /// finished or removed it.
     async fn finish(&self, name: &str) -> Result<()>;
     /// Removes the index that is being built, if there is one.
     async fn give_up(&self) -> Result<()>;
-    /// Removes indices that have been unused for a day, counted from the first `sweep` that finds them
-    /// unused. Returns how many.
+    /// Removes indices that have been unused for a day, counted from the first `sweep` that finds
+    /// them unused. Returns how many.
     async fn sweep(&self, now: Millis) -> Result<u32>;
     /// The number of messages in the index in use; 0 if there is no index.
     async fn size(&self) -> Result<u64>;
-    /// The name of the index in use, if it was created empty and `mark_filled` was not called since.
+    /// The name of the index in use, if it was created empty and `mark_filled` was not called
+    /// since.
     async fn unfilled(&self) -> Result<Option<String>>;
     /// Whether the index in use was built by older rules (`model::search::RULES_VERSION`).
     async fn is_outdated(&self) -> Result<bool>;
-    /// Records that the index `name` was compared with the store. Does nothing if that index no longer
-    /// exists.
+    /// Records that the index `name` was compared with the store. Does nothing if that index no
+    /// longer exists.
     async fn mark_filled(&self, name: &str) -> Result<()>;
 }
 
@@ -130,7 +133,8 @@ pub struct SearchRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sort {
-    /// Best first. Equal scores are sorted by chat, then number, both descending: newer messages first.
+    /// Best first. Equal scores are sorted by chat, then number, both descending: newer messages
+    /// first.
     Relevance,
     /// By chat, then number, ascending.
     Number,
@@ -183,8 +187,8 @@ impl Digest {
     }
 }
 
-/// FNV-1a, 64 bits (<http://www.isthe.com/chongo/tech/comp/fnv/>). It must never change, because the
-/// index stores these hashes.
+/// FNV-1a, 64 bits (<http://www.isthe.com/chongo/tech/comp/fnv/>). It must never change, because
+/// the index stores these hashes.
 fn entry_hash(uid: Uid, version: u64) -> u64 {
     let bytes = uid.as_bytes().iter().copied().chain(version.to_be_bytes());
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {

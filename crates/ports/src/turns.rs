@@ -1,4 +1,5 @@
-//! Callers with the same key take turns, first come, first served. Otherwise a caller could be overtaken forever.
+//! Callers with the same key take turns, first come, first served. Otherwise a caller could be
+//! overtaken forever.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;

@@ -5,45 +5,49 @@ use model::error::Result;
 use model::rows::{Count, CountKey};
 use model::{Gap, MessageKey, Millis, Scope};
 
-/// Maintains counts, deleted rows and the ledger of gaps. Every method may run in any number of processes at
-/// once and may be repeated after a crash.
+/// Maintains counts, deleted rows and the ledger of gaps. Every method may run in any number of
+/// processes at once and may be repeated after a crash.
 #[async_trait]
 pub trait Upkeep: Send + Sync {
-    /// Folds up to `limit` ledger rows into the counts and returns how many; 0 when there was nothing to
-    /// fold.
+    /// Folds up to `limit` ledger rows into the counts and returns how many; 0 when there was
+    /// nothing to fold.
     async fn fold(&self, limit: u32) -> Result<u32>;
-    /// Up to `limit` messages that are still live although their chat is deleted, for `purge`. Publish an
-    /// index command for them before they are purged: afterwards this method does not return them any more.
+    /// Up to `limit` messages that are still live although their chat is deleted, for `purge`.
+    /// Publish an index command for them before they are purged: afterwards this method does not
+    /// return them any more.
     async fn to_purge(&self, limit: u32) -> Result<Vec<MessageKey>>;
-    /// Marks rows as deleted and clears their contents: those of `messages` that are still live, and live
-    /// chats of deleted applications, up to `limit` rows in all. All `messages` must belong to deleted
-    /// chats. When `to_purge` was empty and this purges nothing, no work is left.
+    /// Marks rows as deleted and clears their contents: those of `messages` that are still live,
+    /// and live chats of deleted applications, up to `limit` rows in all. All `messages` must
+    /// belong to deleted chats. When `to_purge` was empty and this purges nothing, no work is left.
     async fn purge(&self, messages: &[MessageKey], limit: u32, now: Millis) -> Result<Purged>;
-    /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns how many; 0
-    /// when none was left. The rows of the applications themselves stay as tombstones.
+    /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns
+    /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;
-    /// Deletes up to `limit` keys that were revoked or expired before `before`, and results of conditions that were
-    /// checked before it. Returns how many; 0 when none was left.
+    /// Deletes up to `limit` keys that were revoked or expired before `before`, and results of
+    /// conditions that were checked before it. Returns how many; 0 when none was left.
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32>;
-    /// Removes about `limit` entries from the logs of changes, each followed by one that was written before `before`, and
-    /// returns how many; 0 when none was left. So the newest entry of each application stays.
+    /// Removes about `limit` entries from the logs of changes, each followed by one that was
+    /// written before `before`, and returns how many; 0 when none was left. So the newest entry of
+    /// each application stays.
     async fn remove_changes(&self, limit: u32, before: Millis) -> Result<u32>;
-    /// Compares up to `limit` counts after `after` with the rows they count, each in one snapshot. Returns
-    /// the differences, and where to continue unless nothing was left to check.
+    /// Compares up to `limit` counts after `after` with the rows they count, each in one snapshot.
+    /// Returns the differences, and where to continue unless nothing was left to check.
     async fn audit(&self, after: Option<CountKey>, limit: u32) -> Result<Audit>;
-    /// Corrects a count that `audit` found to be wrong. Does nothing if the count is already right again.
+    /// Corrects a count that `audit` found to be wrong. Does nothing if the count is already right
+    /// again.
     async fn repair(&self, drift: &Drift) -> Result<()>;
 
     // The ledger of gaps: numbers that were assigned but never stored.
 
     /// Scopes of chats and messages that have unexplained numbers, ordered by key.
     async fn unexplained(&self, after: Option<Scope>, limit: u32) -> Result<Vec<Watermark>>;
-    /// Marks the last assigned number of each scope, as of `now`, in one transaction. A scope whose earlier
-    /// mark is not explained yet keeps that mark.
+    /// Marks the last assigned number of each scope, as of `now`, in one transaction. A scope whose
+    /// earlier mark is not explained yet keeps that mark.
     async fn set_marks(&self, seen: &[(Scope, u64)], now: Millis) -> Result<()>;
     /// Numbers in `(lo, hi]` whose row is not a stub, in ascending order, at most `limit`.
     async fn present(&self, scope: Scope, lo: u64, hi: u64, limit: u32) -> Result<Vec<u64>>;
-    /// Jumps in `(lo, hi]` in ascending order: ends of blocks whose rest was lost (see `Sequences::reserve`).
+    /// Jumps in `(lo, hi]` in ascending order: ends of blocks whose rest was lost (see
+    /// `Sequences::reserve`).
     async fn jumps(&self, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u64>>;
     /// In one transaction and in order: records the gaps, without the numbers that became rows
     /// meanwhile; removes stubs in these gaps; and marks everything up to `through` as explained. A

@@ -27,8 +27,8 @@ pub trait Webhooks: Send + Sync {
         secret: &WebhookSecret,
         limit: u32,
     ) -> Result<bool>;
-    /// Makes these changes, and forgets earlier failures. The next request is due now, or once a current one has ended, whose
-    /// result is not stored. `false`: the webhook does not exist.
+    /// Makes these changes, and forgets earlier failures. The next request is due now, or once a
+    /// current one has ended, whose result is not stored. `false`: the webhook does not exist.
     async fn change_webhook(
         &self,
         tenant: TenantId,
@@ -38,15 +38,16 @@ pub trait Webhooks: Send + Sync {
     ) -> Result<bool>;
     /// `false`: the webhook does not exist.
     async fn delete_webhook(&self, tenant: TenantId, id: Uid) -> Result<bool>;
-    /// Leases up to `limit` webhooks until the time `until`: those with changes to send or a requested test whose next request is
-    /// due. No webhook has two leases at the same time.
+    /// Leases up to `limit` webhooks until the time `until`: those with changes to send or a
+    /// requested test whose next request is due. No webhook has two leases at the same time.
     async fn lease_webhooks(
         &self,
         now: Millis,
         until: Millis,
         limit: u32,
     ) -> Result<Vec<LeasedWebhook>>;
-    /// Ends a lease, and stores the new state. `false`: the lease ended before, and nothing is stored.
+    /// Ends a lease, and stores the new state. `false`: the lease ended before, and nothing is
+    /// stored.
     async fn end_lease(&self, leased: &LeasedWebhook, state: &WebhookState) -> Result<bool>;
 }
 

@@ -13,10 +13,10 @@ pub trait Writer: Send + Sync {
     /// write, writes it and commits durably. Returns the plan that was committed. `plan` may be
     /// called again with newer rows.
     ///
-    /// `Conflict`: a new row has the key or uid of an existing one, and nothing was written; read that one
-    /// too. `Busy`: nothing was written; apply again. `Refused`: the store refuses a value, and
-    /// nothing was written. `Unavailable`: nothing was written. `OutcomeUnknown`: the connection broke
-    /// during COMMIT; applying the same commands again finds out what happened.
+    /// `Conflict`: a new row has the key or uid of an existing one, and nothing was written; read
+    /// that one too. `Busy`: nothing was written; apply again. `Refused`: the store refuses a
+    /// value, and nothing was written. `Unavailable`: nothing was written. `OutcomeUnknown`: the
+    /// connection broke during COMMIT; applying the same commands again finds out what happened.
     async fn apply(&self, keys: &Keys, plan: &Planner<'_>) -> Result<Plan>;
 }
 
@@ -26,18 +26,19 @@ pub type Planner<'a> = dyn Fn(&ExistingRows) -> Plan + Send + Sync + 'a;
 /// Reserves numbers durably. Every number that is ever assigned comes from here.
 #[async_trait]
 pub trait Sequences: Send + Sync {
-    /// Reserves `size` numbers in each of the scopes, in one transaction, and returns the blocks in the
-    /// order of `requests`. If the previous block of a scope does not end at `expected_lo`, another process
-    /// held it and may have lost its rest: the end of that block is then recorded as a jump, in the same
-    /// transaction. `Conflict` and `Busy`: other processes reserve numbers of the same scopes; nothing was reserved.
+    /// Reserves `size` numbers in each of the scopes, in one transaction, and returns the blocks in
+    /// the order of `requests`. If the previous block of a scope does not end at `expected_lo`,
+    /// another process held it and may have lost its rest: the end of that block is then recorded
+    /// as a jump, in the same transaction. `Conflict` and `Busy`: other processes reserve numbers
+    /// of the same scopes; nothing was reserved.
     async fn reserve(&self, requests: &[BlockRequest]) -> Result<Vec<Block>>;
     /// The last number reserved in `scope`; 0 if none was.
     async fn high(&self, scope: Scope) -> Result<u64>;
-    /// Returns the unused rest of blocks: `high` becomes `last` where it is still `block_end`. Allowed only
-    /// with an exclusive lock on the store, when no other process assigns numbers.
+    /// Returns the unused rest of blocks: `high` becomes `last` where it is still `block_end`.
+    /// Allowed only with an exclusive lock on the store, when no other process assigns numbers.
     async fn give_back(&self, remainders: &[UnusedNumbers]) -> Result<()>;
-    /// Binds the uid of a chat create with an idempotency key to a number, before the create is published.
-    /// The first binding wins and is returned.
+    /// Binds the uid of a chat create with an idempotency key to a number, before the create is
+    /// published. The first binding wins and is returned.
     async fn bind_chat(
         &self,
         tenant: TenantId,

@@ -53,8 +53,8 @@ impl AdminServer {
     }
 }
 
-/// Serves `GET /livez`, `/readyz` and `/metrics`, without authentication. Only operators should have access to the
-/// port.
+/// Serves `GET /livez`, `/readyz` and `/metrics`, without authentication. Only operators should
+/// have access to the port.
 pub fn admin_router(health: Health) -> Router {
     Router::new()
         .route("/livez", get(async || "ok\n"))
@@ -71,8 +71,8 @@ pub fn admin_router(health: Health) -> Router {
         .with_state(health)
 }
 
-/// Responds with 503 while a component that this program requires is not ready. With `?verbose`, adds a line for each
-/// component.
+/// Responds with 503 while a component that this program requires is not ready. With `?verbose`,
+/// adds a line for each component.
 async fn readiness(State(health): State<Health>, RawQuery(query): RawQuery) -> Response {
     let components = probe(&health).await;
     let ready = ready(&components);

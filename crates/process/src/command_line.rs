@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::sync::LazyLock;
 
-/// Parses the arguments of a program, and its variables. clap stops at the first invalid value. To find all invalid
-/// variables, this parses again without each one that was found.
+/// Parses the arguments of a program, and its variables. clap stops at the first invalid value. To
+/// find all invalid variables, this parses again without each one that was found.
 pub(crate) fn parse(
     command: &Command,
     arguments: &[OsString],
@@ -44,15 +44,16 @@ pub(crate) fn parse(
     }
 }
 
-/// The setting whose variable caused this error, and the problem. If it was caused by a flag instead, the same error
-/// comes again without the variable, and this returns `None`.
+/// The setting whose variable caused this error, and the problem. If it was caused by a flag
+/// instead, the same error comes again without the variable, and this returns `None`.
 fn invalid_variable(command: &Command, error: &InvalidSettings) -> Option<(Id, String)> {
     let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) else {
         return None;
     };
     let name = flag.trim_start_matches("--").split(' ').next();
     let (variable, arg) = settings(command).find(|(_, arg)| arg.get_long() == name)?;
-    // clap's text is "error: invalid value 'x' for '--flag <NAME>': why", an empty line, and a hint.
+    // clap's text is "error: invalid value 'x' for '--flag <NAME>': why", an empty line, and a
+    // hint.
     let text = error.render().to_string();
     let text = text.split("\n\n").next()?.trim_start_matches("error: ");
     let text = text.replace(&format!(" for '{flag}'"), "");
@@ -71,7 +72,8 @@ fn conflicts(command: &Command, matches: &ArgMatches) -> Vec<String> {
     settings(command).filter_map(text).collect()
 }
 
-/// The settings in effect, one `NAME=value` per line, under the titles of their groups. Secrets are masked.
+/// The settings in effect, one `NAME=value` per line, under the titles of their groups. Secrets are
+/// masked.
 pub(crate) fn show(command: &Command, matches: &ArgMatches) -> String {
     let mut text = String::new();
     let mut group = None;

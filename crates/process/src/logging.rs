@@ -1,17 +1,18 @@
 //! Logging: to standard error, for people or as JSON, filtered by `CHAT_LOG`.
 //!
-//! Standard output is reserved for the output of commands. Log messages must never contain a token, a key or text
-//! that a user wrote.
+//! Standard output is reserved for the output of commands. Log messages must never contain a token,
+//! a key or text that a user wrote.
 
 use crate::settings::LogFormat;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 
-/// Turns off a log target of the RabbitMQ client that prints returned messages, including text that users
-/// wrote.
+/// Turns off a log target of the RabbitMQ client that prints returned messages, including text that
+/// users wrote.
 const NO_RETURNED_MESSAGES: &str = "lapin::returned_messages=off";
 
-/// Starts logging for the whole process. Fails when `filter` is not valid or logging was started before.
+/// Starts logging for the whole process. Fails when `filter` is not valid or logging was started
+/// before.
 pub fn init(
     filter: &str,
     format: LogFormat,

@@ -13,8 +13,8 @@ use telemetry::traces;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
-/// Runs a program with its command line, which also has the subcommand `config`. The fields of `A` with a variable are
-/// the settings.
+/// Runs a program with its command line, which also has the subcommand `config`. The fields of `A`
+/// with a variable are the settings.
 pub fn run<A: Parser>(start: impl FnOnce(A) -> anyhow::Result<()>) -> ExitCode {
     let command = command::<A>();
     let result = run_command(&command, start);
@@ -64,8 +64,8 @@ fn command<A: Parser>() -> Command {
         )
 }
 
-/// Starts logging with these settings, and warns about unknown environment variables whose names start like
-/// those of settings.
+/// Starts logging with these settings, and warns about unknown environment variables whose names
+/// start like those of settings.
 #[expect(
     clippy::disallowed_methods,
     reason = "it looks for names that are not those of settings"
@@ -86,7 +86,8 @@ pub fn block_on<T>(task: impl Future<Output = anyhow::Result<T>>) -> anyhow::Res
     run_on(Builder::new_multi_thread(), task)
 }
 
-/// Like `block_on`, but on one thread. For programs that compute little, because every thread takes memory.
+/// Like `block_on`, but on one thread. For programs that compute little, because every thread takes
+/// memory.
 pub fn block_on_one_thread<T>(task: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     run_on(Builder::new_current_thread(), task)
 }
@@ -110,9 +111,9 @@ pub async fn bind(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListe
         .with_context(|| format!("cannot listen on {address}; set {setting} to another address"))
 }
 
-/// Starts tracing if the settings name a collector. `sample` is the fraction (0 to 1) of requests to trace
-/// among those whose caller does not decide it. Work that a traced request causes is always traced. Must be
-/// called inside the task of `block_on`.
+/// Starts tracing if the settings name a collector. `sample` is the fraction (0 to 1) of requests
+/// to trace among those whose caller does not decide it. Work that a traced request causes is
+/// always traced. Must be called inside the task of `block_on`.
 pub fn start_traces(program: &'static str, servers: &Servers, sample: f64) -> anyhow::Result<()> {
     match &servers.otlp {
         None => Ok(()),

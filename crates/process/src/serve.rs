@@ -1,7 +1,8 @@
-//! The HTTP server: limits the number of connections and the time each may take, and shuts down gracefully.
+//! The HTTP server: limits the number of connections and the time each may take, and shuts down
+//! gracefully.
 //!
-//! `axum::serve` has no limits, and it leaves Nagle's algorithm enabled, which delays a request by 40 ms if the peer
-//! delays its TCP acknowledgements.
+//! `axum::serve` has no limits, and it leaves Nagle's algorithm enabled, which delays a request by
+//! 40 ms if the peer delays its TCP acknowledgements.
 
 mod connection;
 mod unread_body;
@@ -24,38 +25,44 @@ use tokio_util::sync::CancellationToken;
 pub use unread_body::BODY_TIMEOUT;
 
 /// Longer than any common proxy keeps its connections: nginx and AWS 60 seconds, Google 600
-/// (<https://cloud.google.com/load-balancing/docs/https#timeouts_and_retries>). If the server closed first, a request
-/// on its way would be lost, and the proxy would answer 502. This includes connections without a request so far: browsers
-/// and HTTP clients open some in advance, and may use them much later.
+/// (<https://cloud.google.com/load-balancing/docs/https#timeouts_and_retries>). If the server
+/// closed first, a request on its way would be lost, and the proxy would answer 502. This includes
+/// connections without a request so far: browsers and HTTP clients open some in advance, and may
+/// use them much later.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
-/// How long after a stop a kept-alive connection may send one more request. Its response says `Connection: close`
-/// (RFC 9112, 9.6). Closing an idle connection immediately could lose a request that is already on its way.
+/// How long after a stop a kept-alive connection may send one more request. Its response says
+/// `Connection: close` (RFC 9112, 9.6). Closing an idle connection immediately could lose a request
+/// that is already on its way.
 const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long requests in flight may continue after `LAST_REQUEST_TIMEOUT`. `chat-standalone` has to exit within ten seconds.
+/// How long requests in flight may continue after `LAST_REQUEST_TIMEOUT`. `chat-standalone` has to
+/// exit within ten seconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(6);
-/// Pause after a failed accept. Accepting fails when the process has no file descriptors left; they become available
-/// again as connections end.
+/// Pause after a failed accept. Accepting fails when the process has no file descriptors left; they
+/// become available again as connections end.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often the server looks for connections to close, and how long one may take to close.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct ServeLimits {
-    /// Maximum number of concurrent connections, not counting those with a stream. For a further one, the server closes
-    /// the one that has been idle longest, or waits until one ends.
+    /// Maximum number of concurrent connections, not counting those with a stream. For a further
+    /// one, the server closes the one that has been idle longest, or waits until one ends.
     pub max_connections: u32,
-    /// Maximum number of connections from one address that is not of this machine. Further ones are closed.
+    /// Maximum number of connections from one address that is not of this machine. Further ones are
+    /// closed.
     pub max_per_address: u32,
     /// Timeout for the head of a request, from its first byte on.
     pub header_timeout: Duration,
     /// How long a connection may be idle, before its first request or between two.
     pub idle_timeout: Duration,
-    /// How long a client may read nothing while there is something to send. Only Linux supports this.
+    /// How long a client may read nothing while there is something to send. Only Linux supports
+    /// this.
     pub write_timeout: Duration,
 }
 
 impl ServeLimits {
-    /// At most `max_connections` concurrent connections, half of them from one address, with the default timeouts.
+    /// At most `max_connections` concurrent connections, half of them from one address, with the
+    /// default timeouts.
     pub fn connections(max_connections: u32) -> Self {
         Self {
             max_connections,
@@ -78,9 +85,10 @@ impl From<&Serving> for ServeLimits {
     }
 }
 
-/// Serves HTTP/1.1 and HTTP/2 (without TLS) until `shutdown` is cancelled. It then stops accepting connections, gives
-/// open connections one second to send one more request, finishes the requests in flight, and returns after at most
-/// seven seconds. Cancels `shutdown` if it panics, so that the program ends instead of running without its port.
+/// Serves HTTP/1.1 and HTTP/2 (without TLS) until `shutdown` is cancelled. It then stops accepting
+/// connections, gives open connections one second to send one more request, finishes the requests
+/// in flight, and returns after at most seven seconds. Cancels `shutdown` if it panics, so that the
+/// program ends instead of running without its port.
 pub async fn serve(
     listener: TcpListener,
     router: Router,
@@ -110,8 +118,9 @@ pub async fn serve(
     connections.tasks.shutdown().await;
 }
 
-/// Returns once the token is cancelled and the runtime has noticed what had arrived by then. A `select!` that polls this last
-/// therefore accepts the connections that are waiting, or reads the request that is.
+/// Returns once the token is cancelled and the runtime has noticed what had arrived by then. A
+/// `select!` that polls this last therefore accepts the connections that are waiting, or reads the
+/// request that is.
 async fn cancelled(token: &CancellationToken) {
     token.cancelled().await;
     // A task that yields continues after the runtime has looked at the sockets.

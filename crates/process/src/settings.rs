@@ -1,7 +1,9 @@
-//! The settings of the programs. clap derives a flag and an environment variable from each field, and their help from its
-//! comment. `command_line` reads the settings, and prints them for the command `config` and for the tables in the documentation.
+//! The settings of the programs. clap derives a flag and an environment variable from each field,
+//! and their help from its comment. `command_line` reads the settings, and prints them for the
+//! command `config` and for the tables in the documentation.
 //!
-//! clap checks each value alone. `Serving::auth` and `ServerSettings::endpoints` check values that depend on each other.
+//! clap checks each value alone. `Serving::auth` and `ServerSettings::endpoints` check values that
+//! depend on each other.
 
 mod parse;
 mod servers;
@@ -34,8 +36,8 @@ pub struct Standalone {
         help_heading = "Data"
     )]
     pub data_dir: PathBuf,
-    /// Milliseconds between two runs that fold the ledger into the stored counts. Counts are always exact.
-    /// 10 to 3600000.
+    /// Milliseconds between two runs that fold the ledger into the stored counts. Counts are always
+    /// exact. 10 to 3600000.
     #[arg(long, env = "CHAT_FOLD_INTERVAL_MS", default_value = "1000", help_heading = "Data",
           value_parser = value_parser!(u64).range(10..=3_600_000))]
     pub fold_interval_ms: u64,
@@ -53,7 +55,8 @@ pub struct Api {
     /// The web page at /, on which people use the chat: on or off.
     #[arg(long, env = "CHAT_PAGE", default_value = "off", help_heading = "API")]
     pub page: Switch,
-    /// Number of chat-api processes: while Redis is unavailable, each allows its share of the rate limits. 1 to 1000.
+    /// Number of chat-api processes: while Redis is unavailable, each allows its share of the rate
+    /// limits. 1 to 1000.
     #[arg(long, env = "CHAT_EXPECTED_REPLICAS", default_value = "1", help_heading = "API",
           value_parser = value_parser!(u32).range(1..=1_000))]
     pub expected_replicas: u32,
@@ -83,8 +86,8 @@ pub struct Worker {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Webhooks")]
 pub struct Webhooks {
-    /// Internal networks that webhooks may reach, also by http, separated by commas. Unset: none, so only public addresses
-    /// by https.
+    /// Internal networks that webhooks may reach, also by http, separated by commas. Unset: none,
+    /// so only public addresses by https.
     #[arg(long = "webhook-networks", env = "CHAT_WEBHOOK_NETWORKS", value_delimiter = ',', value_name = "10.0.0.0/8",
           value_parser = Network::parse)]
     pub networks: Vec<Network>,
@@ -97,7 +100,8 @@ pub struct Process {
     /// Address of /livez, /readyz and /metrics. Do not expose it publicly.
     #[arg(long, env = "CHAT_ADMIN_LISTEN", default_value = "127.0.0.1:8081", value_parser = parse::address)]
     pub admin_listen: SocketAddr,
-    /// Log filter: a level (error, warn, info, debug, trace), or target=level pairs separated by commas.
+    /// Log filter: a level (error, warn, info, debug, trace), or target=level pairs separated by
+    /// commas.
     #[arg(long, env = "CHAT_LOG", default_value = "info,tantivy=warn", value_parser = parse::log_filter)]
     pub log: String,
     /// human or json; one line per event on standard error.
@@ -112,23 +116,27 @@ pub struct Serving {
     /// Address of the API. Port 0 selects a free port.
     #[arg(long, env = "CHAT_LISTEN", default_value = "127.0.0.1:8080", value_parser = parse::address)]
     pub listen: SocketAddr,
-    /// none: no authentication; loopback addresses only. keys: every request needs an application's key or the admin
-    /// key. none-on-any-address: like none, for a container whose port is published only on loopback.
+    /// none: no authentication; loopback addresses only. keys: every request needs an application's
+    /// key or the admin key. none-on-any-address: like none, for a container whose port is
+    /// published only on loopback.
     #[arg(long, env = "CHAT_AUTH_MODE", default_value = "none")]
     auth_mode: AuthMode,
-    /// The key for creating and listing applications. Without it, chat-api allows neither, and chat-standalone keeps one
-    /// in its data directory. 16 to 255 printable ASCII characters, no comma. To replace it without an interruption,
-    /// set the old and the new key, separated by a comma.
+    /// The key for creating and listing applications. Without it, chat-api allows neither, and
+    /// chat-standalone keeps one in its data directory. 16 to 255 printable ASCII characters, no
+    /// comma. To replace it without an interruption, set the old and the new key, separated by a
+    /// comma.
     #[arg(long = "admin-key-file", env = "CHAT_ADMIN_KEY_FILE", value_name = "PATH",
           default_value = "$CHAT_ADMIN_KEY", value_parser = parse::secret)]
     admin_key: SecretString,
-    /// The key that signs the tokens of users. Without it, chat-api issues none, and chat-standalone keeps one in its data
-    /// directory. 32 to 255 printable ASCII characters, no comma. To replace it without an interruption, set "old,new",
-    /// then "new,old", and a day later "new".
+    /// The key that signs the tokens of users. Without it, chat-api issues none, and
+    /// chat-standalone keeps one in its data directory. 32 to 255 printable ASCII characters, no
+    /// comma. To replace it without an interruption, set "old,new", then "new,old", and a day later
+    /// "new".
     #[arg(long = "signing-key-file", env = "CHAT_SIGNING_KEY_FILE", value_name = "PATH",
           default_value = "$CHAT_SIGNING_KEY", value_parser = parse::secret)]
     signing_key: SecretString,
-    /// Number of proxies in front of the API that append to X-Forwarded-For. 0: the header is ignored. 0 to 10.
+    /// Number of proxies in front of the API that append to X-Forwarded-For. 0: the header is
+    /// ignored. 0 to 10.
     #[arg(long, env = "CHAT_TRUSTED_PROXIES", default_value = "0", value_parser = value_parser!(u8).range(0..=10))]
     pub trusted_proxies: u8,
     /// A path prefix, for a proxy that does not remove it. Paths without it also work. Unset: none.
@@ -138,20 +146,22 @@ pub struct Serving {
     #[arg(long, env = "CHAT_CORS_ORIGINS", value_delimiter = ',', value_name = "https://app.example.com",
           value_parser = parse::origin)]
     pub cors_origins: Vec<String>,
-    /// Requests per second, per application and per client address: off, or rates for all requests (general) and for
-    /// those that create something (create). Bursts can be twice the rate. Unset: off on loopback, elsewhere
-    /// general=100/s,create=50/s.
+    /// Requests per second, per application and per client address: off, or rates for all requests
+    /// (general) and for those that create something (create). Bursts can be twice the rate. Unset:
+    /// off on loopback, elsewhere general=100/s,create=50/s.
     #[arg(long, env = "CHAT_RATE_LIMIT", value_name = "general=100/s,create=50/s", value_parser = Rates::parse)]
     rate_limit: Option<Rates>,
-    /// Maximum connections to the API. When all are in use, a new one replaces the one that has been idle longest.
-    /// Without trusted proxies, one remote address gets at most half. 1 to 100000.
+    /// Maximum connections to the API. When all are in use, a new one replaces the one that has
+    /// been idle longest. Without trusted proxies, one remote address gets at most half. 1 to
+    /// 100000.
     #[arg(long, env = "CHAT_MAX_CONNECTIONS", default_value = "1000", value_parser = value_parser!(u32).range(1..=100_000))]
     pub max_connections: u32,
-    /// Maximum streams of events and waiting polls. Each needs a connection, which does not count as one of
-    /// CHAT_MAX_CONNECTIONS, and an open file. 0 to 100000.
+    /// Maximum streams of events and waiting polls. Each needs a connection, which does not count
+    /// as one of CHAT_MAX_CONNECTIONS, and an open file. 0 to 100000.
     #[arg(long, env = "CHAT_MAX_STREAMS", default_value = "10000", value_parser = value_parser!(u32).range(0..=100_000))]
     pub max_streams: u32,
-    /// Numbers reserved at once per chat; a killed process leaves at most this many unused. 1 to 100000.
+    /// Numbers reserved at once per chat; a killed process leaves at most this many unused. 1 to
+    /// 100000.
     #[arg(long, env = "CHAT_NUMBER_BLOCK", default_value = "256", value_parser = value_parser!(u32).range(1..=100_000))]
     pub number_block: u32,
 }
@@ -181,8 +191,8 @@ pub enum Auth {
     /// Everyone who can connect, except for pages of other websites.
     None,
     Keys {
-        /// The keys for creating and listing applications: two while one replaces the other. Without any, neither is
-        /// possible.
+        /// The keys for creating and listing applications: two while one replaces the other.
+        /// Without any, neither is possible.
         admin_keys: Vec<SecretString>,
     },
 }
@@ -228,7 +238,8 @@ impl Serving {
     }
 }
 
-/// The value of `CHAT_RATE_LIMIT` when it is not set: requests are limited if other machines can connect.
+/// The value of `CHAT_RATE_LIMIT` when it is not set: requests are limited if other machines can
+/// connect.
 pub fn default_rate_limit(listen: SocketAddr) -> &'static str {
     if is_local(listen) {
         "off"

@@ -1,7 +1,8 @@
-//! Graceful shutdown: SIGTERM or SIGINT cancels one token that every part of the process listens to.
+//! Graceful shutdown: SIGTERM or SIGINT cancels one token that every part of the process listens
+//! to.
 //!
-//! A second signal ends the process at once. That is safe: everything that was answered is stored durably,
-//! and the next start recovers the rest.
+//! A second signal ends the process at once. That is safe: everything that was answered is stored
+//! durably, and the next start recovers the rest.
 
 use std::io;
 use tokio::signal::unix::{SignalKind, signal};

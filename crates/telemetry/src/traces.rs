@@ -1,11 +1,14 @@
-//! Traces: the work that a request causes, from its arrival to the batches of the workers, as OpenTelemetry spans.
+//! Traces: the work that a request causes, from its arrival to the batches of the workers, as
+//! OpenTelemetry spans.
 //!
-//! There are three kinds of spans, created by hand where work passes from one program to another: a request,
-//! a publish and a batch. Whether to trace is decided once, for the request: the work that an untraced request
-//! causes is not traced either. Attributes are numbers or come from small sets. They never contain a token, a
-//! key, text that a user wrote, or a path, which contains the token. Log lines do not become part of traces.
+//! There are three kinds of spans, created by hand where work passes from one program to another: a
+//! request, a publish and a batch. Whether to trace is decided once, for the request: the work that
+//! an untraced request causes is not traced either. Attributes are numbers or come from small sets.
+//! They never contain a token, a key, text that a user wrote, or a path, which contains the token.
+//! Log lines do not become part of traces.
 //!
-//! Without the feature `otlp`, and until `start` is called, nothing is traced and a span costs nothing.
+//! Without the feature `otlp`, and until `start` is called, nothing is traced and a span costs
+//! nothing.
 
 #[cfg(feature = "otlp")]
 mod collector;
@@ -34,15 +37,16 @@ pub const BUILT_IN: bool = cfg!(feature = "otlp");
 #[must_use = "it ends when it is dropped"]
 pub struct Span(Option<RecordedSpan>);
 
-/// Starts the span of a request that has just arrived. `caller` is the valid `traceparent` that came
-/// with the request, if any: it decides whether the request is traced. Without it, a random sample is
-/// traced. `route` is a template.
+/// Starts the span of a request that has just arrived. `caller` is the valid `traceparent` that
+/// came with the request, if any: it decides whether the request is traced. Without it, a random
+/// sample is traced. `route` is a template.
 pub fn request(method: &str, route: &str, caller: Option<&str>) -> Span {
     Span(spans::start_request(method, route, caller))
 }
 
-/// Starts the span of a publish and names it in `origin`, because the worker that takes the command out of the queue
-/// continues from this span. If the request is not traced, the command contains no `traceparent`.
+/// Starts the span of a publish and names it in `origin`, because the worker that takes the command
+/// out of the queue continues from this span. If the request is not traced, the command contains no
+/// `traceparent`.
 pub fn publish(queue: Queue, origin: &mut Origin) -> Span {
     let Some(parent) = sampled_traceparent(origin) else {
         origin.traceparent = None;
@@ -66,7 +70,8 @@ pub fn batch<'a>(queue: Queue, messages: usize, origins: impl Iterator<Item = &'
     }
 }
 
-/// The `traceparent` of a command if its trace is sampled, as the lowest bit of the flags indicates.
+/// The `traceparent` of a command if its trace is sampled, as the lowest bit of the flags
+/// indicates.
 fn sampled_traceparent(origin: &Origin) -> Option<&str> {
     let traceparent = origin.traceparent.as_deref()?;
     let flags = traceparent.split('-').nth(3)?;
@@ -75,8 +80,8 @@ fn sampled_traceparent(origin: &Origin) -> Option<&str> {
 }
 
 impl Span {
-    /// The `traceparent` (W3C Trace Context) to send with the requests and commands that this work causes; `None`
-    /// when the span is not traced.
+    /// The `traceparent` (W3C Trace Context) to send with the requests and commands that this work
+    /// causes; `None` when the span is not traced.
     pub fn traceparent(&self) -> Option<String> {
         self.0.as_ref().map(RecordedSpan::traceparent)
     }

@@ -1,4 +1,5 @@
-//! Finds the ChatSystem of an application, and what is needed to use its API: the address of a pod, and the admin key.
+//! Finds the ChatSystem of an application, and what is needed to use its API: the address of a pod,
+//! and the admin key.
 
 use super::chat_api::{API_UNAVAILABLE, ChatApi};
 use super::{Context, SYSTEM_NOT_FOUND, StepError, namespace};
@@ -60,7 +61,8 @@ impl Context {
     }
 }
 
-/// While the admin key is replaced, the Secret contains the old and the new one. Only the first is valid in every pod.
+/// While the admin key is replaced, the Secret contains the old and the new one. Only the first is
+/// valid in every pod.
 fn first_key(keys: &[u8]) -> Option<String> {
     let first = std::str::from_utf8(keys).ok()?.split(',').next()?.trim();
     (!first.is_empty()).then(|| first.to_owned())

@@ -14,7 +14,8 @@ pub(super) const API_UNAVAILABLE: &str = "ApiUnavailable";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time, even the lowest rate limit allows another request.
 const RATE_LIMIT_DELAY: Duration = Duration::from_secs(1);
-/// An application lists its active keys and those that ended in the last 30 days, which need far less.
+/// An application lists its active keys and those that ended in the last 30 days, which need far
+/// less.
 const MAX_BYTES: usize = 1 << 20;
 
 /// The access to the API. It contains the admin key, so it does not implement `Debug`.
@@ -64,7 +65,8 @@ pub(super) enum ChatApiError {
 }
 
 impl ChatApi {
-    /// Creates an application, or finds the one that was created with this idempotency key. `None` if that one was deleted.
+    /// Creates an application, or finds the one that was created with this idempotency key. `None`
+    /// if that one was deleted.
     pub(super) async fn create_application(
         &self,
         name: &str,
@@ -113,7 +115,8 @@ impl ChatApi {
         parse::<KeyList>(&list).map(|list| list.data)
     }
 
-    /// Adds a key, and returns it with its secret. `None` if the application has as many active keys as it can have.
+    /// Adds a key, and returns it with its secret. `None` if the application has as many active
+    /// keys as it can have.
     pub(super) async fn add_key(&self, token: &str) -> Result<Option<String>, ChatApiError> {
         match send(self.request(Method::POST, &format!("/{token}/keys"))).await {
             Err(ChatApiError::Refused {
@@ -145,7 +148,8 @@ impl ChatApi {
     }
 }
 
-/// The quota of an application, read with its own key. `None` if the API refuses this key, or the application was deleted.
+/// The quota of an application, read with its own key. `None` if the API refuses this key, or the
+/// application was deleted.
 pub(super) async fn read_quota(
     http: &Client,
     url: &str,
@@ -194,7 +198,8 @@ impl From<ChatApiError> for Failure {
 
 /// Sends a request. Returns the body of the response if the API has carried it out.
 ///
-/// Finding an application can take more requests than the rate limit allows at once, so a request over the limit is repeated once.
+/// Finding an application can take more requests than the rate limit allows at once, so a request
+/// over the limit is repeated once.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, ChatApiError> {
     // An invalid request cannot be cloned.
     let repetition = request.try_clone();

@@ -1,7 +1,8 @@
 //! Decides when ChatApplications are reconciled: after a change, and every ten seconds.
 //!
-//! Most of what an application depends on cannot be watched: the operator may read Secrets only by name, and the API does not
-//! report a revoked key. So each reconcile checks all of it, including the ChatSystem, and writes only what differs.
+//! Most of what an application depends on cannot be watched: the operator may read Secrets only by
+//! name, and the API does not report a revoked key. So each reconcile checks all of it, including
+//! the ChatSystem, and writes only what differs.
 
 use super::Context;
 use crate::crd::ChatApplication;
@@ -22,7 +23,8 @@ use tokio_util::sync::CancellationToken;
 
 /// The time between two reconciles if nothing changes, and after a failure.
 const PERIOD: Duration = Duration::from_secs(10);
-/// How many applications that are ready are reconciled in one `PERIOD`. More take longer, which limits the load on the API server.
+/// How many applications that are ready are reconciled in one `PERIOD`. More take longer, which
+/// limits the load on the API server.
 const READY_PER_PERIOD: u32 = 100;
 /// The time until the next attempt if an object has changed since it was read.
 const CONFLICT_DELAY: Duration = Duration::from_secs(1);
@@ -30,8 +32,8 @@ const CONFLICT_DELAY: Duration = Duration::from_secs(1);
 /// A ChatApplication, or the error if the stored resource cannot be parsed.
 pub(super) type GuardedApplication = DeserializeGuard<ChatApplication>;
 
-/// Runs a controller for the applications of one namespace, or of all if `namespace` is `None`. After `stop` is cancelled, the
-/// future waits for the running reconciles and ends.
+/// Runs a controller for the applications of one namespace, or of all if `namespace` is `None`.
+/// After `stop` is cancelled, the future waits for the running reconciles and ends.
 pub fn start(
     client: &Client,
     http: reqwest::Client,

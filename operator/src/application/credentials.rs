@@ -10,12 +10,12 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Resource, ResourceExt};
 
-/// A new value of this annotation on a ChatApplication replaces the key. The Secret has the value for which it was replaced
-/// last.
+/// A new value of this annotation on a ChatApplication replaces the key. The Secret has the value
+/// for which it was replaced last.
 pub const ROTATE_KEY: &str = "chatsystem.io/rotate-key";
 
-/// The annotation of the Secret with the namespace and the name of its ChatApplication. A restore keeps it, unlike the owner
-/// reference, which it removes or leaves with an old uid.
+/// The annotation of the Secret with the namespace and the name of its ChatApplication. A restore
+/// keeps it, unlike the owner reference, which it removes or leaves with an old uid.
 const APPLICATION: &str = "chatsystem.io/application";
 
 const TOKEN: &str = "token";
@@ -35,7 +35,8 @@ pub fn secret_name(resource: &ChatApplication) -> String {
     format!("{}-credentials", resource.name_any())
 }
 
-/// Whether the operator has written this Secret for a resource with this namespace and name, and nothing else controls it.
+/// Whether the operator has written this Secret for a resource with this namespace and name, and
+/// nothing else controls it.
 pub(super) fn belongs_to(secret: &Secret, resource: &ChatApplication) -> bool {
     let is_marked = secret.annotations().get(APPLICATION) == Some(&full_name(resource));
     let mut owners = secret.owner_references().iter();
@@ -46,7 +47,8 @@ pub(super) fn belongs_to(secret: &Secret, resource: &ChatApplication) -> bool {
     }
 }
 
-/// Reads the Secret. `None` if it does not contain what the operator has written, for example because someone has changed it.
+/// Reads the Secret. `None` if it does not contain what the operator has written, for example
+/// because someone has changed it.
 pub(super) fn read(secret: &Secret) -> Option<Credentials> {
     let data = secret.data.as_ref()?;
     let text = |name: &str| {
@@ -112,8 +114,8 @@ pub(super) fn build(
     secret
 }
 
-/// The key to revoke so that another one can be added: the oldest one like those that the operator adds, except `current`.
-/// Keys that can only read or that expire were added by others.
+/// The key to revoke so that another one can be added: the oldest one like those that the operator
+/// adds, except `current`. Keys that can only read or that expire were added by others.
 pub(super) fn replaced_key<'a>(keys: &'a [Key], current: Option<&Credentials>) -> Option<&'a Key> {
     // `cs_<id>_<secret>`
     let current = current.and_then(|current| current.key.split('_').nth(1));

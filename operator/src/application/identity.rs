@@ -1,8 +1,9 @@
-//! Which application belongs to a ChatApplication. This follows from its namespace and its name, and from nothing that a user can
-//! write or that a restore changes.
+//! Which application belongs to a ChatApplication. This follows from its namespace and its name,
+//! and from nothing that a user can write or that a restore changes.
 //!
-//! The API creates one application for each idempotency key, and refuses the key after that application was deleted. The key
-//! therefore contains a generation, and the application of a name is the first generation that was not deleted.
+//! The API creates one application for each idempotency key, and refuses the key after that
+//! application was deleted. The key therefore contains a generation, and the application of a name
+//! is the first generation that was not deleted.
 
 use super::chat_api::{Application, ChatApi, ChatApiError};
 use super::{known_identity, namespace};
@@ -16,18 +17,20 @@ use sha2::{Digest, Sha256};
 /// Each deleted generation costs one request.
 const MAX_GENERATIONS: i32 = 1_000;
 
-/// Finds the application of a resource, or creates it. The inner error says that it was deleted: only a resource that has had no
-/// application yet continues with the next generation.
+/// Finds the application of a resource, or creates it. The inner error says that it was deleted:
+/// only a resource that has had no application yet continues with the next generation.
 pub(super) async fn find(
     api: &ChatApi,
     resource: &ChatApplication,
 ) -> Result<Result<(Application, ApplicationIdentity), Failure>, ChatApiError> {
     let (namespace, name) = (namespace(resource), resource.name_any());
     let known = known_identity(resource).map(|known| known.generation);
-    // This begins at 1 even if the generation is known, because a restored database may lack the later ones.
+    // This begins at 1 even if the generation is known, because a restored database may lack the
+    // later ones.
     for generation in 1..=known.unwrap_or(MAX_GENERATIONS) {
         let key = idempotency_key(&namespace, &name, generation);
-        // The API refuses the same key with another name, so the application has the name of the resource.
+        // The API refuses the same key with another name, so the application has the name of the
+        // resource.
         if let Some(application) = api.create_application(&name, &key).await? {
             let identity = ApplicationIdentity {
                 generation,
@@ -73,7 +76,8 @@ fn idempotency_key(namespace: &str, name: &str, generation: i32) -> String {
 mod tests {
     use super::*;
 
-    /// With other keys, a new version of the operator would give every resource an empty application.
+    /// With other keys, a new version of the operator would give every resource an empty
+    /// application.
     #[test]
     fn the_idempotency_key_never_changes() {
         assert_eq!(

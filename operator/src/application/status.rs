@@ -6,8 +6,8 @@ use crate::failure::Failure;
 use crate::status::{condition, failed};
 use k8s_openapi::jiff::Timestamp;
 
-/// The new status. `failure`: why the Secret does not contain a valid key, or why the quota cannot be set or the application
-/// cannot be deleted.
+/// The new status. `failure`: why the Secret does not contain a valid key, or why the quota cannot
+/// be set or the application cannot be deleted.
 pub(super) fn application_status(
     resource: &ChatApplication,
     failure: Option<&Failure>,

@@ -1,5 +1,6 @@
-//! Writes the finalizer, the status and the Secret of a ChatApplication, each only if it differs. A write fails if the object has
-//! changed since it was read, or was deleted and created again. The next reconcile then decides again.
+//! Writes the finalizer, the status and the Secret of a ChatApplication, each only if it differs. A
+//! write fails if the object has changed since it was read, or was deleted and created again. The
+//! next reconcile then decides again.
 
 use super::status::application_status;
 use super::{Context, StepError, known_identity, namespace, secret_name};

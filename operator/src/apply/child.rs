@@ -17,8 +17,9 @@ pub struct LastApply {
     pub(super) hash: String,
     /// The `managed_fields_hash` of the child after the apply.
     pub(super) managed_fields_hash: Option<u64>,
-    /// The resourceVersion that the watch had delivered before the apply. While this is still the newest one, the
-    /// watch has not delivered the result of the apply, and `managed_fields_hash` cannot be compared.
+    /// The resourceVersion that the watch had delivered before the apply. While this is still the
+    /// newest one, the watch has not delivered the result of the apply, and `managed_fields_hash`
+    /// cannot be compared.
     pub(super) previous_version: Option<String>,
 }
 
@@ -41,8 +42,8 @@ impl LastApply {
         self.previous_version.as_deref() != Some(&current.resource_version)
     }
 
-    /// The outcome if nothing has to be written. Before the watch delivers the last apply, the facts of the child are
-    /// outdated: its rollout would seem to be finished.
+    /// The outcome if nothing has to be written. Before the watch delivers the last apply, the
+    /// facts of the child are outdated: its rollout would seem to be finished.
     fn outcome(&self, current: &ChildState) -> ApplyOutcome {
         if self.is_delivered(current) {
             ApplyOutcome::Unchanged
@@ -68,8 +69,9 @@ impl DesiredChild {
         }
     }
 
-    /// Whether the child has to be written. After a start of the operator every child is written once, because only
-    /// the response says which fields the operator manages. Writes without a difference change nothing.
+    /// Whether the child has to be written. After a start of the operator every child is written
+    /// once, because only the response says which fields the operator manages. Writes without a
+    /// difference change nothing.
     fn needs_apply(&self, current: Option<&ChildState>, last_apply: Option<&LastApply>) -> bool {
         let (Some(current), Some(last_apply)) = (current, last_apply) else {
             return true;
@@ -96,8 +98,8 @@ impl Applier<'_> {
         desired.needs_apply(self.children.get(id), self.last_applies.get(id))
     }
 
-    /// Whether the operator has set the class of this Ingress. Reads the Ingress from the API server, because
-    /// the index does not keep its managed fields.
+    /// Whether the operator has set the class of this Ingress. Reads the Ingress from the API
+    /// server, because the index does not keep its managed fields.
     pub(super) async fn manages_ingress_class(
         &self,
         ingress: &ChildId,
@@ -162,8 +164,8 @@ impl Applier<'_> {
         Ok(outcome)
     }
 
-    /// Fails if an object with this name exists and does not belong to this ChatSystem. Server-side apply would take
-    /// it over.
+    /// Fails if an object with this name exists and does not belong to this ChatSystem. Server-side
+    /// apply would take it over.
     async fn check_owner(&self, child: &ChildId) -> Result<(), ApplyError> {
         let found = self.api(child.kind).get_metadata_opt(&child.name).await;
         let error = match found {

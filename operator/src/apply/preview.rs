@@ -105,8 +105,8 @@ pub async fn preview(
     Ok(preview)
 }
 
-/// Whether applying this child would change the pods of a Deployment. The API server calculates the result and does not
-/// store it.
+/// Whether applying this child would change the pods of a Deployment. The API server calculates the
+/// result and does not store it.
 async fn replaces_pods(
     client: &Client,
     namespace: &str,

@@ -1,6 +1,6 @@
-//! Deletes children that no longer belong to a system. Only kinds in `Kind` and objects owned by the
-//! system's uid are considered. Each object is read again before it is deleted, because the index may be
-//! outdated.
+//! Deletes children that no longer belong to a system. Only kinds in `Kind` and objects owned by
+//! the system's uid are considered. Each object is read again before it is deleted, because the
+//! index may be outdated.
 
 use super::{Applier, ApplyError};
 use crate::build::Objects;
@@ -11,8 +11,8 @@ use kube::api::{DeleteParams, Preconditions};
 use std::collections::BTreeSet;
 
 impl Applier<'_> {
-    /// Deletes superfluous children. `missing_kinds` are the kinds that the specification needs and that are not
-    /// installed in the cluster.
+    /// Deletes superfluous children. `missing_kinds` are the kinds that the specification needs and
+    /// that are not installed in the cluster.
     pub(super) async fn prune(
         &mut self,
         objects: &Objects,
@@ -26,8 +26,8 @@ impl Applier<'_> {
         Ok(())
     }
 
-    /// Deletes a child if this system owns it. The preconditions ensure that the deleted object is the one
-    /// just read.
+    /// Deletes a child if this system owns it. The preconditions ensure that the deleted object is
+    /// the one just read.
     pub(super) async fn delete(&mut self, child: &ChildId) -> Result<(), ApplyError> {
         let apply_error = |error| ApplyError {
             child: child.clone(),
@@ -58,7 +58,8 @@ impl Applier<'_> {
                 Ok(())
             }
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-            // A conflict means that the object changed since it was read. The reconcile starts over.
+            // A conflict means that the object changed since it was read. The reconcile starts
+            // over.
             Err(error) => Err(apply_error(error)),
         }
     }
@@ -66,9 +67,10 @@ impl Applier<'_> {
 
 /// The children that exist and are no longer desired.
 ///
-/// Of the old migration Jobs, a running one is left to end, which can take hours. One that has not started is deleted. The
-/// last failed one is kept for inspection, and the last successful one is kept until the current Job succeeds. The Ingress
-/// is kept while the HTTPRoute that replaces it cannot be created.
+/// Of the old migration Jobs, a running one is left to end, which can take hours. One that has not
+/// started is deleted. The last failed one is kept for inspection, and the last successful one is
+/// kept until the current Job succeeds. The Ingress is kept while the HTTPRoute that replaces it
+/// cannot be created.
 pub(super) fn superfluous(
     children: &ChildStates,
     desired: &BTreeSet<ChildId>,

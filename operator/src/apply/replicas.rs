@@ -1,5 +1,6 @@
-//! Sets the number of pods of a Deployment. This is the only place that does. It uses the `scale` subresource
-//! with the resourceVersion that was just read, so of two concurrent writers one fails and retries.
+//! Sets the number of pods of a Deployment. This is the only place that does. It uses the `scale`
+//! subresource with the resourceVersion that was just read, so of two concurrent writers one fails
+//! and retries.
 
 use crate::crd::ChatSystem;
 use crate::names::Component;
@@ -14,13 +15,14 @@ pub enum ScaleOutcome {
     /// The number was changed. Contains the previous one.
     ScaledFrom(i32),
     Unchanged,
-    /// Nothing was written, because a HorizontalPodAutoscaler of this name, not created by the operator,
-    /// controls the Deployment.
+    /// Nothing was written, because a HorizontalPodAutoscaler of this name, not created by the
+    /// operator, controls the Deployment.
     ForeignAutoscaler(String),
 }
 
-/// Scales a Deployment unless a HorizontalPodAutoscaler controls it. The only exception is a Deployment with 0
-/// replicas that is controlled by the operator's own HorizontalPodAutoscaler, which never scales up from 0.
+/// Scales a Deployment unless a HorizontalPodAutoscaler controls it. The only exception is a
+/// Deployment with 0 replicas that is controlled by the operator's own HorizontalPodAutoscaler,
+/// which never scales up from 0.
 pub async fn scale(
     client: &Client,
     system: &ChatSystem,

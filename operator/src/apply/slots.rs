@@ -1,5 +1,5 @@
-//! Limits how many systems roll out at the same time after an upgrade of the operator, which may build other pods for the
-//! same specification. Changes by users never wait.
+//! Limits how many systems roll out at the same time after an upgrade of the operator, which may
+//! build other pods for the same specification. Changes by users never wait.
 
 use super::child::DesiredChild;
 use crate::build::{CHECKSUM, Objects};
@@ -34,7 +34,8 @@ impl RolloutSlots {
         self.watched.lock().iter().map(Children::systems).sum()
     }
 
-    /// Takes a slot for the system with this uid. Returns whether one was free. `systems` is the number of all systems.
+    /// Takes a slot for the system with this uid. Returns whether one was free. `systems` is the
+    /// number of all systems.
     pub fn acquire(&self, uid: &str, systems: usize, now: Timestamp) -> bool {
         let mut taken = self.taken.lock();
         taken.retain(|_, since| now.duration_since(*since) < SLOT_TIME);
@@ -50,7 +51,8 @@ impl RolloutSlots {
     }
 }
 
-/// Whether all Deployments exist with this version, and another document was applied to one of them last.
+/// Whether all Deployments exist with this version, and another document was applied to one of them
+/// last.
 pub fn has_outdated_deployments(objects: &Objects, children: &ChildStates, version: &str) -> bool {
     let deployments = &objects.deployments;
     let workers = deployments.workers.iter().map(|(_, worker)| worker);
@@ -69,8 +71,9 @@ pub fn has_outdated_deployments(objects: &Objects, children: &ChildStates, versi
     is_outdated
 }
 
-/// Whether pods have been started with other Secrets. A reconcile notices when one changes, but not if that happened before the
-/// operator was started. This is also true if a new operator gives more Secrets to the pods.
+/// Whether pods have been started with other Secrets. A reconcile notices when one changes, but not
+/// if that happened before the operator was started. This is also true if a new operator gives more
+/// Secrets to the pods.
 pub fn has_other_secrets(objects: &Objects, children: &ChildStates) -> bool {
     let deployments = &objects.deployments;
     let workers = deployments.workers.iter().map(|(_, worker)| worker);

@@ -1,5 +1,5 @@
-//! The HorizontalPodAutoscaler of the API, if `spec.api.autoscaling` is set and the system is not hibernating. Workers have
-//! none: the operator scales them by the length of their queues.
+//! The HorizontalPodAutoscaler of the API, if `spec.api.autoscaling` is set and the system is not
+//! hibernating. Workers have none: the operator scales them by the length of their queues.
 
 use super::meta;
 use crate::names::Component;

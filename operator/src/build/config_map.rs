@@ -1,5 +1,5 @@
-//! The ConfigMap `<name>-config` with all settings that the operator derives from the specification, except
-//! addresses and keys: those are mounted as files (`pod/files.rs`).
+//! The ConfigMap `<name>-config` with all settings that the operator derives from the
+//! specification, except addresses and keys: those are mounted as files (`pod/files.rs`).
 
 use super::{meta, pod};
 use crate::crd::{ChatSystemSpec, ExposureType, NumberingMode, RateLimit, TlsMode};
@@ -16,9 +16,9 @@ pub(super) fn build(system: &System) -> ConfigMap {
     }
 }
 
-/// The settings that cause a rollout when they change. `CHAT_EXPECTED_REPLICAS` is not one of them: it matters
-/// only while Redis is unavailable, so new pods get the new value and running ones are not restarted whenever
-/// the API is scaled.
+/// The settings that cause a rollout when they change. `CHAT_EXPECTED_REPLICAS` is not one of them:
+/// it matters only while Redis is unavailable, so new pods get the new value and running ones are
+/// not restarted whenever the API is scaled.
 pub(super) fn rollout_settings(config_map: &ConfigMap) -> BTreeMap<&str, &str> {
     let settings = config_map.data.iter().flatten();
     settings
@@ -88,8 +88,9 @@ fn rate_limit(limit: &RateLimit) -> String {
     }
 }
 
-/// The maximum number of API pods. While Redis is unavailable, each pod enforces its own share of the rate
-/// limits. If this number is too high, the pods accept too few requests, but never too many.
+/// The maximum number of API pods. While Redis is unavailable, each pod enforces its own share of
+/// the rate limits. If this number is too high, the pods accept too few requests, but never too
+/// many.
 fn expected_replicas(spec: &ChatSystemSpec) -> i32 {
     let autoscaling = spec.api.autoscaling.as_ref();
     autoscaling
@@ -97,8 +98,8 @@ fn expected_replicas(spec: &ChatSystemSpec) -> i32 {
         .max(1)
 }
 
-/// The servers that may be reached without TLS. The trace collector has no field of its own, so the scheme of
-/// its address decides.
+/// The servers that may be reached without TLS. The trace collector has no field of its own, so the
+/// scheme of its address decides.
 fn plaintext_servers(spec: &ChatSystemSpec) -> Vec<&'static str> {
     let servers = [
         ("mysql", &spec.mysql.tls),

@@ -1,5 +1,5 @@
-//! The CronJobs for reconciliation and the audit. Concurrent or killed runs do no harm; `Forbid` only avoids
-//! needless work. A hibernating system has no CronJobs.
+//! The CronJobs for reconciliation and the audit. Concurrent or killed runs do no harm; `Forbid`
+//! only avoids needless work. A hibernating system has no CronJobs.
 
 use super::{meta, pod};
 use crate::names::Component;
@@ -7,8 +7,8 @@ use crate::validate::System;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, JobSpec, JobTemplateSpec};
 use k8s_openapi::api::core::v1::Container;
 
-/// A run that could not start within this time is skipped. Without this limit, a CronJob that missed more
-/// than 100 starts would never start again.
+/// A run that could not start within this time is skipped. Without this limit, a CronJob that
+/// missed more than 100 starts would never start again.
 const START_DEADLINE_SECONDS: i64 = 200;
 
 struct Task<'a> {

@@ -16,7 +16,8 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-/// How long a terminating API pod keeps answering, so that the endpoints can be updated before it stops.
+/// How long a terminating API pod keeps answering, so that the endpoints can be updated before it
+/// stops.
 const PRE_STOP_SECONDS: i64 = 5;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -114,8 +115,8 @@ fn deployment(
     }
 }
 
-/// Adds checksums of the settings and of the Secrets and ConfigMaps that the pods read when they start. A change of them
-/// causes a rollout.
+/// Adds checksums of the settings and of the Secrets and ConfigMaps that the pods read when they
+/// start. A change of them causes a rollout.
 fn add_checksums(
     system: &System,
     config_map: &ConfigMap,
@@ -135,9 +136,10 @@ fn add_checksums(
 
 /// Sets the affinity and the topology spread constraints of the pods.
 ///
-/// By default, pods of a component prefer nodes without another pod of it. The scheduler's own default
-/// spreading is too weak: it has placed both pods of an API on one of two nodes, and then this node failed.
-/// Default constraints for nodes and zones would not help: the scheduler ignores nodes without a zone for both.
+/// By default, pods of a component prefer nodes without another pod of it. The scheduler's own
+/// default spreading is too weak: it has placed both pods of an API on one of two nodes, and then
+/// this node failed. Default constraints for nodes and zones would not help: the scheduler ignores
+/// nodes without a zone for both.
 fn set_placement(system: &System, component: Component, template: &mut PodTemplateSpec) {
     let specified = pod::placement(system, component).topology_spread_constraints;
     let pods = meta::pod_selector(system, Some(component));
@@ -156,8 +158,8 @@ fn set_placement(system: &System, component: Component, template: &mut PodTempla
     pod.affinity = affinity.or_else(|| Some(anti_affinity(pods)));
 }
 
-/// Prefers nodes without another pod of the component. Pods of the previous template do not count, because
-/// the rollout is about to remove them.
+/// Prefers nodes without another pod of the component. Pods of the previous template do not count,
+/// because the rollout is about to remove them.
 fn anti_affinity(pods: LabelSelector) -> Affinity {
     let term = PodAffinityTerm {
         label_selector: Some(pods),

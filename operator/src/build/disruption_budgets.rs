@@ -1,5 +1,5 @@
-//! One PodDisruptionBudget for each Deployment: by default, draining nodes evicts one pod at a time. A pod that is not
-//! ready never blocks the drain.
+//! One PodDisruptionBudget for each Deployment: by default, draining nodes evicts one pod at a
+//! time. A pod that is not ready never blocks the drain.
 
 use super::meta;
 use crate::names::Component;

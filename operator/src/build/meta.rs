@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The value of the label `MANAGED_BY`, and the field manager of server-side apply.
 pub const MANAGER: &str = "chat-operator";
-/// The annotation of pod templates that changes with the Secrets that the pods read, and so causes a rollout. The migration
-/// Job has one that changes if it has to run again. `chat-operator render` leaves it out, because it does not read Secrets:
-/// `kubectl diff` then ignores it.
+/// The annotation of pod templates that changes with the Secrets that the pods read, and so causes
+/// a rollout. The migration Job has one that changes if it has to run again. `chat-operator render`
+/// leaves it out, because it does not read Secrets: `kubectl diff` then ignores it.
 pub const CHECKSUM: &str = "chatsystem.io/checksum";
 /// The annotation of pod templates that changes with the settings, and so causes a rollout.
 pub const SETTINGS_CHECKSUM: &str = "chatsystem.io/settings-checksum";
-/// The annotation with the checksum of the document that was applied last, perhaps by another operator. It is not part of
-/// a pod template, so it does not cause a rollout.
+/// The annotation with the checksum of the document that was applied last, perhaps by another
+/// operator. It is not part of a pod template, so it does not cause a rollout.
 pub const APPLIED_HASH: &str = "chatsystem.io/applied-hash";
 
 pub(super) const NAME: &str = "app.kubernetes.io/name";
@@ -60,7 +60,8 @@ pub(super) fn of_template(system: &System, component: Component) -> ObjectMeta {
     common(&system.spec, labels(system, Some(component)))
 }
 
-/// Metadata with these labels, and the labels and annotations that the specification gives to every object.
+/// Metadata with these labels, and the labels and annotations that the specification gives to every
+/// object.
 pub(crate) fn common(spec: &ChatSystemSpec, labels: BTreeMap<String, String>) -> ObjectMeta {
     let mut metadata = ObjectMeta::default();
     extend(&mut metadata.labels, &spec.common_labels);
@@ -104,14 +105,14 @@ fn selector_labels(system: &str, component: Option<Component>) -> BTreeMap<Strin
         .collect()
 }
 
-/// The labels that every child of the system with this name has, including children created by the chart
-/// `chat-system`.
+/// The labels that every child of the system with this name has, including children created by the
+/// chart `chat-system`.
 pub fn system_labels(name: &str) -> [(&str, &str); 2] {
     [(NAME, "chatsystem"), (INSTANCE, name)]
 }
 
-/// Selects the pods of one component or of the whole system. The labels must never change, because the
-/// selector of a Deployment is immutable.
+/// Selects the pods of one component or of the whole system. The labels must never change, because
+/// the selector of a Deployment is immutable.
 pub(super) fn pod_selector(system: &System, component: Option<Component>) -> LabelSelector {
     LabelSelector {
         match_labels: Some(selector_labels(&system.name, component)),

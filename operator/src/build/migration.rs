@@ -1,7 +1,8 @@
 //! The Job that migrates the database. A new version is only rolled out after it has succeeded.
 //!
-//! The Job only runs `chat-worker migrate`. Exchanges, queues and the search index are created by the workers
-//! when they start, so the migration does not wait for RabbitMQ, Redis or Elasticsearch.
+//! The Job only runs `chat-worker migrate`. Exchanges, queues and the search index are created by
+//! the workers when they start, so the migration does not wait for RabbitMQ, Redis or
+//! Elasticsearch.
 
 use super::meta::{self, CHECKSUM};
 use super::pod;
@@ -13,8 +14,8 @@ use k8s_openapi::api::batch::v1::{
 };
 use k8s_openapi::api::core::v1::Container;
 
-/// Exit codes after which a retry is useless: a setting is invalid (2), or the schema is newer than the
-/// program (3).
+/// Exit codes after which a retry is useless: a setting is invalid (2), or the schema is newer than
+/// the program (3).
 const PERMANENT_FAILURES: [i32; 2] = [2, 3];
 
 pub(super) fn build(system: &System) -> Job {
@@ -31,9 +32,10 @@ pub(super) fn build(system: &System) -> Job {
         pod_failure_policy: Some(failure_policy()),
         ..JobSpec::default()
     };
-    // The name depends on the whole specification, because most fields of a Job are immutable. A new version
-    // of the operator that builds another Job creates it under another name, too. The values of the Secrets are not part of it,
-    // so that `chat-operator render` knows the name, except if a Secret has several keys instead of a URL.
+    // The name depends on the whole specification, because most fields of a Job are immutable. A
+    // new version of the operator that builds another Job creates it under another name, too. The
+    // values of the Secrets are not part of it, so that `chat-operator render` knows the name,
+    // except if a Secret has several keys instead of a URL.
     let name = format!(
         "{}-{}",
         component.object_name(&system.name),
@@ -54,9 +56,10 @@ pub(super) fn build(system: &System) -> Job {
     }
 }
 
-/// Changes with everything that users can change about the migration, including the Secrets that name the database and the
-/// account. It does not change if a new version of the operator builds another Job for the same specification: the tables
-/// stay the same, so the migration need not run again.
+/// Changes with everything that users can change about the migration, including the Secrets that
+/// name the database and the account. It does not change if a new version of the operator builds
+/// another Job for the same specification: the tables stay the same, so the migration need not run
+/// again.
 fn checksum(system: &System) -> String {
     let spec = &system.spec;
     let url = spec.mysql.migration_url_secret_ref.as_ref();
@@ -72,8 +75,8 @@ fn checksum(system: &System) -> String {
     ))
 }
 
-/// Two systems with the same database would become one chat. The migration therefore fails if the database belongs to
-/// another system, unless `--adopt` is set.
+/// Two systems with the same database would become one chat. The migration therefore fails if the
+/// database belongs to another system, unless `--adopt` is set.
 fn arguments(system: &System) -> Vec<String> {
     let owner = format!("--owner={}/{}", system.namespace, system.name);
     let adopt = system.spec.adopt_database.then(|| "--adopt".to_owned());

@@ -1,5 +1,5 @@
-//! The NetworkPolicies. The first one restricts the traffic of all pods of the system, the second one lets
-//! clients reach the API.
+//! The NetworkPolicies. The first one restricts the traffic of all pods of the system, the second
+//! one lets clients reach the API.
 
 use super::meta::{self, MANAGER, NAME};
 use super::pod;
@@ -43,8 +43,8 @@ fn all_pods(system: &System) -> NetworkPolicy {
                 ))]),
             }]),
             egress: Some(vec![NetworkPolicyEgressRule {
-                // To any address: the servers may be outside the cluster. They are protected by TLS and
-                // passwords.
+                // To any address: the servers may be outside the cluster. They are protected by TLS
+                // and passwords.
                 to: None,
                 ports: Some(egress_ports(&spec.egress_ports)),
             }]),

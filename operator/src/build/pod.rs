@@ -1,5 +1,5 @@
-//! What all pods have in common: the Pod Security level `restricted`, a read-only root file system, no
-//! service account token, and the required Secrets as files.
+//! What all pods have in common: the Pod Security level `restricted`, a read-only root file system,
+//! no service account token, and the required Secrets as files.
 
 mod files;
 
@@ -26,8 +26,9 @@ pub(super) const ADMIN_PORT_NAME: &str = "admin";
 /// At shutdown workers finish the commands that were delivered to them, which takes less than 50 s.
 const GRACE_SECONDS: i64 = 60;
 
-/// The pod template of a component. `container` contains what is specific to the component, such as arguments,
-/// ports and probes. This function adds everything else. `env` contains the component's additional settings.
+/// The pod template of a component. `container` contains what is specific to the component, such as
+/// arguments, ports and probes. This function adds everything else. `env` contains the component's
+/// additional settings.
 pub(super) fn template(
     system: &System,
     component: Component,
@@ -82,8 +83,9 @@ pub(super) fn placement(system: &System, component: Component) -> Placement {
     }
 }
 
-/// The labels and annotations by which Istio and Linkerd leave a pod alone. Their sidecars would keep running after the program
-/// has ended, and the Job would never end. `spec.podTemplate` can override them.
+/// The labels and annotations by which Istio and Linkerd leave a pod alone. Their sidecars would
+/// keep running after the program has ended, and the Job would never end. `spec.podTemplate` can
+/// override them.
 fn without_sidecars() -> (BTreeMap<String, String>, BTreeMap<String, String>) {
     let pair = |name: &str, value: &str| BTreeMap::from([(name.to_owned(), value.to_owned())]);
     (
@@ -125,7 +127,8 @@ fn complete_container(
         volume_mounts: Some([vec![files::mount()], template.volume_mounts.clone()].concat()),
         resources: Some(resources(&system.spec, component)),
         security_context: Some(container_security()),
-        // If a program fails, its last log lines become the termination message, which the status quotes.
+        // If a program fails, its last log lines become the termination message, which the status
+        // quotes.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         ..container
     }
@@ -161,8 +164,8 @@ fn default_resources() -> ResourceRequirements {
     }
 }
 
-/// By default, the user is that of the images, or one that the cluster chooses: OpenShift refuses pods that name a user or a
-/// group.
+/// By default, the user is that of the images, or one that the cluster chooses: OpenShift refuses
+/// pods that name a user or a group.
 fn pod_security(specified: Option<&PodSecurityContext>) -> PodSecurityContext {
     let specified = specified.cloned().unwrap_or_default();
     let runtime_default = || SeccompProfile {

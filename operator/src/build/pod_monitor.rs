@@ -1,4 +1,5 @@
-//! The PodMonitor through which the Prometheus Operator finds the metrics of the pods, if it is enabled.
+//! The PodMonitor through which the Prometheus Operator finds the metrics of the pods, if it is
+//! enabled.
 
 use super::{meta, pod};
 use crate::kinds::Kind;

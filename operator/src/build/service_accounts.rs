@@ -1,4 +1,5 @@
-//! The ServiceAccounts of the pods. They get no token and no rights, and exist only to assign cloud roles.
+//! The ServiceAccounts of the pods. They get no token and no rights, and exist only to assign cloud
+//! roles.
 
 use super::meta;
 use crate::names::Component;

@@ -1,5 +1,5 @@
-//! The specification of the servers that a system uses: addresses and TLS. The addresses are in Secrets, because they
-//! contain passwords.
+//! The specification of the servers that a system uses: addresses and TLS. The addresses are in
+//! Secrets, because they contain passwords.
 
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -84,8 +84,8 @@ pub struct SecretKey {
 }
 
 impl SecretKey {
-    /// Whether other keys (`model::endpoint::URL_PARTS`) can replace this one if it does not exist. They cannot if the
-    /// user has named it.
+    /// Whether other keys (`model::endpoint::URL_PARTS`) can replace this one if it does not exist.
+    /// They cannot if the user has named it.
     pub fn is_default(&self) -> bool {
         self.key == url_key()
     }

@@ -1,4 +1,5 @@
-//! The specification of the access to a system: Service, Ingress or HTTPRoute, NetworkPolicies, and metrics collection.
+//! The specification of the access to a system: Service, Ingress or HTTPRoute, NetworkPolicies, and
+//! metrics collection.
 
 use super::reserved;
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;

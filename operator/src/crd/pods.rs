@@ -124,7 +124,8 @@ pub struct PodTemplate {
     pub env: Vec<EnvVar>,
 }
 
-/// The nodes that pods run on. What the API or a role of workers sets replaces the same field of `podTemplate`.
+/// The nodes that pods run on. What the API or a role of workers sets replaces the same field of
+/// `podTemplate`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Placement {

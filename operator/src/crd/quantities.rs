@@ -1,10 +1,12 @@
-//! Lets the API server check quantities such as `128Mi`. The schemas of Kubernetes' own types accept any text for them, so a
-//! wrong one would be refused only in a child, and without the name of its field.
+//! Lets the API server check quantities such as `128Mi`. The schemas of Kubernetes' own types
+//! accept any text for them, so a wrong one would be refused only in a child, and without the name
+//! of its field.
 
 use schemars::Schema;
 use serde_json::Value;
 
-/// <https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/>, without a sign.
+/// <https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/>, without a
+/// sign.
 const QUANTITY: &str = r"^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$";
 /// The only fields that are a number or a text and no quantity.
 const OTHER_FIELDS: [&str; 2] = ["port", "maxUnavailable"];

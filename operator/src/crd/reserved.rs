@@ -1,11 +1,13 @@
-//! Settings, labels, annotations and volumes that users cannot set, because the operator sets them. This file adds the CEL
-//! rules that the API server checks. `validate` checks the same for resources from files.
+//! Settings, labels, annotations and volumes that users cannot set, because the operator sets them.
+//! This file adds the CEL rules that the API server checks. `validate` checks the same for
+//! resources from files.
 
 use super::descriptions::remove_inner_descriptions;
 use schemars::Schema;
 use serde_json::json;
 
-/// The settings that the operator sets, and the field that each is derived from. Users cannot set them.
+/// The settings that the operator sets, and the field that each is derived from. Users cannot set
+/// them.
 pub const OPERATOR_SETTINGS: [(&str, &str); 25] = [
     ("CHAT_LISTEN", "the Service"),
     ("CHAT_ADMIN_LISTEN", "the probes"),
@@ -43,8 +45,9 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 25] = [
     ("CHAT_LOG", "spec.logLevel"),
 ];
 
-/// The reserved prefixes of labels and annotations. Selectors use such labels, and a change of such an annotation can
-/// cause a rollout. Other labels of `app.kubernetes.io`, such as `part-of`, are free, because policies often require them.
+/// The reserved prefixes of labels and annotations. Selectors use such labels, and a change of such
+/// an annotation can cause a rollout. Other labels of `app.kubernetes.io`, such as `part-of`, are
+/// free, because policies often require them.
 pub const RESERVED_PREFIXES: [&str; 5] = [
     "app.kubernetes.io/name",
     "app.kubernetes.io/instance",
@@ -59,8 +62,8 @@ pub const SECRETS_VOLUME: &str = "secrets";
 /// A regular expression for `scheme://user:password@`.
 const PASSWORD: &str = "://[^/?# ,]*:[^/?# ,]*@";
 
-/// Adds the rules for a list of settings. Without the maximum lengths, the API server would refuse the rules as too
-/// expensive.
+/// Adds the rules for a list of settings. Without the maximum lengths, the API server would refuse
+/// the rules as too expensive.
 pub(super) fn restrict_settings(schema: &mut Schema) {
     let names = OPERATOR_SETTINGS.map(|(name, _)| name).join("|");
     let rules = [

@@ -1,4 +1,5 @@
-//! The schedules that Kubernetes accepts for a CronJob: five fields of numbers, ranges and steps, or one word.
+//! The schedules that Kubernetes accepts for a CronJob: five fields of numbers, ranges and steps,
+//! or one word.
 
 use schemars::Schema;
 use serde_json::json;
@@ -11,8 +12,8 @@ const MONTH: &str = "0?[1-9]|1[0-2]|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|
 const WEEKDAY: &str = "0?[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)";
 const WORD: &str = "@(hourly|daily|midnight|weekly|monthly|yearly|annually)";
 
-/// Adds the rule for a schedule. It accepts ranges whose end is before their start; Kubernetes refuses those when the
-/// CronJob is applied.
+/// Adds the rule for a schedule. It accepts ranges whose end is before their start; Kubernetes
+/// refuses those when the CronJob is applied.
 pub(super) fn restrict_schedule(schema: &mut Schema) {
     let fields = [MINUTE, HOUR, DAY, MONTH, WEEKDAY].map(field).join(" ");
     let rule = format!("self.matches('^({WORD}|{fields})$')");
@@ -23,8 +24,8 @@ pub(super) fn restrict_schedule(schema: &mut Schema) {
     );
 }
 
-/// A regular expression for a field whose single values match `value`: `*`, a value or a range, each with an optional
-/// step, or a list of these.
+/// A regular expression for a field whose single values match `value`: `*`, a value or a range,
+/// each with an optional step, or a list of these.
 fn field(value: &str) -> String {
     let range = format!("([*?]|({value})(-({value}))?)(/0*[1-9][0-9]*)?");
     format!("{range}(,{range})*")

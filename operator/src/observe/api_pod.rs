@@ -1,5 +1,5 @@
-//! Finds a pod that serves the API of a system. Like the readiness reports, requests go to the pod itself, so they do not
-//! depend on how the API is exposed.
+//! Finds a pod that serves the API of a system. Like the readiness reports, requests go to the pod
+//! itself, so they do not depend on how the API is exposed.
 
 use super::pods::{is_active, is_ready, pod_url};
 use crate::build::{API_PORT_NAME, selector};

@@ -1,5 +1,5 @@
-//! The current state of a child object, reduced to what the operator needs. It is kept small because each system
-//! has about twenty children.
+//! The current state of a child object, reduced to what the operator needs. It is kept small
+//! because each system has about twenty children.
 
 mod cron_jobs;
 mod schedule;
@@ -49,8 +49,8 @@ pub type ChildStates = BTreeMap<ChildId, ChildState>;
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChildState {
     pub resource_version: String,
-    /// A checksum of the names of the fields that the operator manages (`managed_fields_hash`). It changes when
-    /// another field manager takes over one of them, including labels and annotations.
+    /// A checksum of the names of the fields that the operator manages (`managed_fields_hash`). It
+    /// changes when another field manager takes over one of them, including labels and annotations.
     pub managed_fields_hash: Option<u64>,
     /// The annotation `build::APPLIED_HASH`.
     pub applied_hash: Option<String>,
@@ -83,7 +83,8 @@ pub struct DeploymentFacts {
     pub is_observed: bool,
     /// The image of the first container in the pod template.
     pub image: String,
-    /// The annotation `build::CHECKSUM` of the pod template, which changes with the Secrets of the pods.
+    /// The annotation `build::CHECKSUM` of the pod template, which changes with the Secrets of the
+    /// pods.
     pub checksum: Option<String>,
     /// Why Kubernetes refuses to create pods, for example because of a quota.
     pub refusal: Option<String>,
@@ -136,9 +137,10 @@ impl ChildState {
         }
     }
 
-    /// Whether the system has to be reconciled after the change since `before`. The times of a CronJob's runs do not
-    /// matter, because they are only used for metrics. Neither do fields that other field managers own, nor
-    /// `applied_hash`: two operators of different versions would overwrite each other without a pause.
+    /// Whether the system has to be reconciled after the change since `before`. The times of a
+    /// CronJob's runs do not matter, because they are only used for metrics. Neither do fields that
+    /// other field managers own, nor `applied_hash`: two operators of different versions would
+    /// overwrite each other without a pause.
     pub fn needs_reconcile(&self, before: &Self) -> bool {
         let relevant = |state: &Self| Self {
             resource_version: String::new(),
@@ -156,9 +158,9 @@ impl ChildState {
 
 /// A checksum of the fields that the API server lists as managed by the operator.
 ///
-/// Generations and resourceVersions cannot be used to notice changes: scaling changes the generation of a
-/// Deployment, some kinds have no generation, and the resourceVersion of an autoscaler changes with its
-/// status all the time.
+/// Generations and resourceVersions cannot be used to notice changes: scaling changes the
+/// generation of a Deployment, some kinds have no generation, and the resourceVersion of an
+/// autoscaler changes with its status all the time.
 pub fn managed_fields_hash(meta: &ObjectMeta) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
     let fields = managed_fields(meta)?.map(Value::to_string);
@@ -172,7 +174,8 @@ pub fn manages_ingress_class(meta: &ObjectMeta) -> bool {
     fields.is_some_and(|fields| !fields["f:spec"]["f:ingressClassName"].is_null())
 }
 
-/// The fields that the operator manages. The outer `None` means that the operator has never applied the object.
+/// The fields that the operator manages. The outer `None` means that the operator has never applied
+/// the object.
 fn managed_fields(meta: &ObjectMeta) -> Option<Option<&Value>> {
     let entry = managed_fields_entry(meta)?;
     Some(entry.fields_v1.as_ref().map(|fields| &fields.0))
@@ -197,8 +200,9 @@ pub fn owner(meta: &ObjectMeta) -> Option<&OwnerReference> {
     })
 }
 
-/// Whether a system may write an object with this metadata: it owns the object, or the object has the labels
-/// that the operator and the chart `chat-system` give to the children of a system with this name.
+/// Whether a system may write an object with this metadata: it owns the object, or the object has
+/// the labels that the operator and the chart `chat-system` give to the children of a system with
+/// this name.
 pub fn belongs_to(meta: &ObjectMeta, uid: &str, name: &str) -> bool {
     let has = |(label, value): (&str, &str)| {
         let labels = meta.labels.as_ref();
@@ -253,8 +257,8 @@ pub(super) fn deployment_facts(deployment: &Deployment) -> Facts {
     })
 }
 
-/// Removes the beginning of messages like `pods "acme-api-5d4f8-x2b7k" is forbidden: failed quota`. The name differs with each
-/// attempt to create a pod.
+/// Removes the beginning of messages like `pods "acme-api-5d4f8-x2b7k" is forbidden: failed quota`.
+/// The name differs with each attempt to create a pod.
 pub(super) fn without_pod_name(message: &str) -> &str {
     let refusal = message.split_once("\" is forbidden: ");
     refusal.map_or(message, |(_, refusal)| refusal)

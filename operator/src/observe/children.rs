@@ -1,9 +1,9 @@
-//! An index of the children of all systems, kept up to date by watches. After a relevant change, the system that owns the
-//! child is reconciled.
+//! An index of the children of all systems, kept up to date by watches. After a relevant change,
+//! the system that owns the child is reconciled.
 //!
-//! The index is grouped by owner, so that finding the children of one system does not depend on the number of
-//! systems. It may lag behind the cluster, which does no harm: an object is read again before it is deleted,
-//! and a needless apply changes nothing.
+//! The index is grouped by owner, so that finding the children of one system does not depend on the
+//! number of systems. It may lag behind the cluster, which does no harm: an object is read again
+//! before it is deleted, and a needless apply changes nothing.
 
 use super::child_state::{self, ChildId, ChildState, ChildStates, Facts};
 use super::{Guarded, watched_api};
@@ -30,8 +30,8 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use strum::IntoEnumIterator;
 
-/// The page size of the initial lists. It is small because a whole Deployment takes a hundred times the
-/// memory of what is kept of it.
+/// The page size of the initial lists. It is small because a whole Deployment takes a hundred times
+/// the memory of what is kept of it.
 const PAGE: u32 = 100;
 
 /// The index. Cheap to clone.
@@ -94,8 +94,8 @@ impl Children {
         Kind::iter().filter(is_unread).collect()
     }
 
-    /// Watches every kind that is not optional, in one namespace or in all of them. The streams return the systems that
-    /// have to be reconciled, and never end.
+    /// Watches every kind that is not optional, in one namespace or in all of them. The streams
+    /// return the systems that have to be reconciled, and never end.
     pub fn watch(
         &self,
         client: &Client,
@@ -210,8 +210,8 @@ impl Children {
 }
 
 impl Index {
-    /// Adds or updates an object. Returns its owner if the change is relevant, and its previous owner if that
-    /// was another one.
+    /// Adds or updates an object. Returns its owner if the change is relevant, and its previous
+    /// owner if that was another one.
     fn insert<K: Resource<DynamicType = ()>>(
         &mut self,
         kind: Kind,

@@ -1,5 +1,6 @@
-//! What the status quotes of the output of a program that has failed. More people can read a status than a log, so it is only
-//! the error, of a limited length, and without accounts, passwords and the values of settings.
+//! What the status quotes of the output of a program that has failed. More people can read a status
+//! than a log, so it is only the error, of a limited length, and without accounts, passwords and
+//! the values of settings.
 
 use k8s_openapi::api::core::v1::ContainerStateTerminated;
 
@@ -7,8 +8,8 @@ const MAX_CHARACTERS: usize = 500;
 const INVALID_SETTINGS: &str = "error: invalid settings";
 const INVALID_VALUE: &str = "invalid value";
 
-/// The error with which a program of ChatSystem ended. `None` if it printed none, or if a signal ended it: its last line is then
-/// about something else.
+/// The error with which a program of ChatSystem ended. `None` if it printed none, or if a signal
+/// ended it: its last line is then about something else.
 pub(super) fn exit_message(container: &ContainerStateTerminated) -> Option<String> {
     let output = container.message.as_deref()?;
     let error = match container.exit_code {
@@ -27,8 +28,9 @@ pub(super) fn exit_message(container: &ContainerStateTerminated) -> Option<Strin
     (!text.is_empty()).then_some(text)
 }
 
-/// The invalid settings, each of which the program has printed on several lines. A value may come from a Secret and contain
-/// anything, and the explanation after it may repeat it, so the text ends before the first value.
+/// The invalid settings, each of which the program has printed on several lines. A value may come
+/// from a Secret and contain anything, and the explanation after it may repeat it, so the text ends
+/// before the first value.
 fn invalid_settings(output: &str) -> Option<&str> {
     // Kubernetes keeps only the end of a long output, which may begin inside a value.
     let text = &output[output.find(INVALID_SETTINGS)?..];
@@ -38,8 +40,8 @@ fn invalid_settings(output: &str) -> Option<&str> {
     })
 }
 
-/// The words of a message, without accounts like `'user'@'host'`, which MySQL adds to its errors, and without URLs that
-/// contain an account.
+/// The words of a message, without accounts like `'user'@'host'`, which MySQL adds to its errors,
+/// and without URLs that contain an account.
 pub(super) fn without_account(message: &str) -> String {
     let has_account =
         |word: &str| word.contains("'@'") || (word.contains("://") && word.contains('@'));

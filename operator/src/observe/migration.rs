@@ -27,8 +27,8 @@ pub enum Migration {
     Failed(Failure),
 }
 
-/// A failed migration. It is kept because the pods that reported the failure may have been deleted by the next
-/// reconcile, and the Job may have been created again under the same name.
+/// A failed migration. It is kept because the pods that reported the failure may have been deleted
+/// by the next reconcile, and the Job may have been created again under the same name.
 pub struct FailedMigration {
     job: String,
     failed_at: Option<Timestamp>,
@@ -36,8 +36,8 @@ pub struct FailedMigration {
 }
 
 impl FailedMigration {
-    /// Whether this is still the latest result of the Job. A running retry has no result yet. `failed_at` and
-    /// `migration` describe the current state of the Job.
+    /// Whether this is still the latest result of the Job. A running retry has no result yet.
+    /// `failed_at` and `migration` describe the current state of the Job.
     fn is_latest_result(
         &self,
         job: &str,
@@ -53,8 +53,8 @@ impl FailedMigration {
     }
 }
 
-/// The name of the Job that migrates for the current specification: `job`, or the last successful one if it has the same
-/// annotation `build::CHECKSUM`. In that case `job` need not run.
+/// The name of the Job that migrates for the current specification: `job`, or the last successful
+/// one if it has the same annotation `build::CHECKSUM`. In that case `job` need not run.
 pub fn current_job(children: &ChildStates, job: &Job) -> String {
     let checksum = job.annotations().get(CHECKSUM);
     match last_successful(children) {
@@ -77,8 +77,8 @@ pub fn last_successful(children: &ChildStates) -> Option<(&ChildId, &ChildState)
     Some((child, state))
 }
 
-/// Replaces the generic failure of a migration by the one that its pods reported. This failure is kept in `last_failed`
-/// while the Job is retried, until the retry has a result.
+/// Replaces the generic failure of a migration by the one that its pods reported. This failure is
+/// kept in `last_failed` while the Job is retried, until the retry has a result.
 pub async fn explain(
     client: &Client,
     namespace: &str,
@@ -168,9 +168,10 @@ fn failed_at(children: &ChildStates, job: &str) -> Option<Timestamp> {
     }
 }
 
-/// Whether the Job has to be created again: it ended with another checksum, it failed long enough ago, or another migration
-/// has succeeded since. In the last case the schema may have changed, and another run checks whether this version still
-/// supports it. `checksum` is the annotation `build::CHECKSUM` that the Job should have.
+/// Whether the Job has to be created again: it ended with another checksum, it failed long enough
+/// ago, or another migration has succeeded since. In the last case the schema may have changed, and
+/// another run checks whether this version still supports it. `checksum` is the annotation
+/// `build::CHECKSUM` that the Job should have.
 pub fn has_to_run_again(
     children: &ChildStates,
     job: &str,

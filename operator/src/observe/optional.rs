@@ -1,5 +1,5 @@
-//! Finds out which optional kinds are installed in the cluster, and lists the children of these kinds. Each complete
-//! reconcile lists them again, because these kinds are not watched.
+//! Finds out which optional kinds are installed in the cluster, and lists the children of these
+//! kinds. Each complete reconcile lists them again, because these kinds are not watched.
 
 use super::child_state::{self, ChildId, ChildState, ChildStates, Facts};
 use crate::build::system_objects_selector;
@@ -10,7 +10,8 @@ use kube::{Api, Client};
 use std::collections::BTreeSet;
 use tokio::sync::Mutex;
 
-/// How long the result of a discovery is cached. Installing or removing a kind is noticed after this time.
+/// How long the result of a discovery is cached. Installing or removing a kind is noticed after
+/// this time.
 const CACHE_TIME: SignedDuration = SignedDuration::from_secs(60);
 
 /// The cached set of optional kinds that are installed in the cluster.
@@ -46,15 +47,16 @@ async fn is_installed(client: &Client, kind: Kind) -> Result<bool, kube::Error> 
             .resources
             .iter()
             .any(|resource| resource.kind == kind.name())),
-        // The API server answers 404 in plain text for an API group that is not installed. `kube` turns this
-        // into a `Status`, too.
+        // The API server answers 404 in plain text for an API group that is not installed. `kube`
+        // turns this into a `Status`, too.
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
         Err(error) => Err(error),
     }
 }
 
-/// Lists the children of these kinds that the ChatSystem with this name and uid owns. Kinds that the cluster does not know
-/// are removed from `kinds`: they may have been uninstalled since the last discovery.
+/// Lists the children of these kinds that the ChatSystem with this name and uid owns. Kinds that
+/// the cluster does not know are removed from `kinds`: they may have been uninstalled since the
+/// last discovery.
 pub async fn list_children(
     client: &Client,
     kinds: &mut BTreeSet<Kind>,

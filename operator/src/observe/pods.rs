@@ -1,5 +1,5 @@
-//! Finds the reason why pods are not created or not ready: in the words of Kubernetes, or else in the readiness reports of
-//! the pods.
+//! Finds the reason why pods are not created or not ready: in the words of Kubernetes, or else in
+//! the readiness reports of the pods.
 
 use super::child_state::{ChildStates, Facts, JobFacts, without_pod_name};
 use super::exit_message::{exit_message, without_account};
@@ -19,8 +19,8 @@ use kube::{Api, Client, ResourceExt};
 use reqwest::StatusCode;
 use std::time::Duration;
 
-/// The timeout of a request to a pod. It is longer than the timeout after which a pod reports that one of its servers
-/// does not respond.
+/// The timeout of a request to a pod. It is longer than the timeout after which a pod reports that
+/// one of its servers does not respond.
 const TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_BYTES: usize = 16 << 10;
 /// The reason that Kubernetes uses if a pod cannot be created.
@@ -37,7 +37,8 @@ const START_TIME: Duration = Duration::from_secs(20);
 pub struct PodObservation {
     /// The content of the condition BackendsReady.
     pub backends: Option<Result<(), Failure>>,
-    /// The generation of the specification, the name of the migration Job, and its state, at the last check.
+    /// The generation of the specification, the name of the migration Job, and its state, at the
+    /// last check.
     version: (Option<i64>, String, Migration),
     timer: RequestTimer,
 }
@@ -124,9 +125,9 @@ impl PodObservation {
         self.record(failure, is_available);
     }
 
-    /// Stores the result of a check. An earlier failure is kept if pods are unavailable for an unknown reason, because a
-    /// pod that crashes repeatedly cannot report between two starts. An earlier `Ok` is dropped: it only meant that
-    /// enough pods were available.
+    /// Stores the result of a check. An earlier failure is kept if pods are unavailable for an
+    /// unknown reason, because a pod that crashes repeatedly cannot report between two starts. An
+    /// earlier `Ok` is dropped: it only meant that enough pods were available.
     fn record(&mut self, failure: Option<Failure>, is_available: bool) {
         let previous_failure = self.backends.take().filter(Result::is_err);
         self.backends = match failure {
@@ -138,8 +139,8 @@ impl PodObservation {
     }
 }
 
-/// Finds the first known reason why pods of a system are not ready. Ignores pods that were created after `latest`, and
-/// the reports of programs that have just started.
+/// Finds the first known reason why pods of a system are not ready. Ignores pods that were created
+/// after `latest`, and the reports of programs that have just started.
 async fn find_failure(
     client: &Client,
     http: &reqwest::Client,
@@ -179,8 +180,8 @@ async fn find_failure(
     )
 }
 
-/// Why the last pod of a migration failed. Kubernetes starts another one after a pause. Once that has been running for a while,
-/// the failure no longer counts, because the new pod may succeed.
+/// Why the last pod of a migration failed. Kubernetes starts another one after a pause. Once that
+/// has been running for a while, the failure no longer counts, because the new pod may succeed.
 fn migration_failure(pods: &[Pod], migration_job: &str, now: Timestamp) -> Option<Failure> {
     let pods = pods
         .iter()
@@ -192,7 +193,8 @@ fn migration_failure(pods: &[Pod], migration_job: &str, now: Timestamp) -> Optio
     }
 }
 
-/// Finds pods of Deployments and of the migration that Kubernetes refuses to create, for example because of a quota.
+/// Finds pods of Deployments and of the migration that Kubernetes refuses to create, for example
+/// because of a quota.
 async fn refused_pods(
     client: &Client,
     namespace: &str,
@@ -328,8 +330,8 @@ fn start_failure(pod: &Pod) -> Option<Failure> {
         })
 }
 
-/// How a container ended that fails again and again. The output of containers that users have added is not quoted, because
-/// it is not known what they print.
+/// How a container ended that fails again and again. The output of containers that users have added
+/// is not quoted, because it is not known what they print.
 fn crash(pod: &Pod, container: &ContainerStatus) -> Option<String> {
     let state = container.state.as_ref()?;
     let waits_for = state
@@ -380,7 +382,8 @@ pub(super) fn pod_url(pod: &Pod, port: i32) -> Option<String> {
     Some(format!("http://{host}:{port}"))
 }
 
-/// Reads the pod's report from `/readyz?verbose`. `None` unless the pod reports that it is not ready.
+/// Reads the pod's report from `/readyz?verbose`. `None` unless the pod reports that it is not
+/// ready.
 async fn read_readiness(http: &reqwest::Client, pod: &Pod) -> Option<String> {
     let url = format!("{}/readyz?verbose", pod_url(pod, ADMIN_PORT)?);
     let response = http.get(url).timeout(TIMEOUT).send().await.ok()?;

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 /// Shorter than the time between two requests, because the reconcile waits for the response.
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// How long queues can be missing or of unknown length after a start: workers declare them, and RabbitMQ reports their
-/// lengths seconds later.
+/// How long queues can be missing or of unknown length after a start: workers declare them, and
+/// RabbitMQ reports their lengths seconds later.
 const START_TIME: SignedDuration = SignedDuration::from_secs(60);
 /// The reason if RabbitMQ's management API does not answer as expected.
 const UNREACHABLE: &str = "ManagementUnreachable";
@@ -119,7 +119,8 @@ impl QueueObservation {
         queue_metrics(role, sample, previous, last_available)
     }
 
-    /// For how long messages of a role have been waiting without any being acknowledged. `None`: unknown.
+    /// For how long messages of a role have been waiting without any being acknowledged. `None`:
+    /// unknown.
     pub fn stalled_seconds(&self, role: Role) -> Option<i64> {
         self.progress.get(&role).map(Progress::stalled_seconds)
     }
@@ -194,8 +195,9 @@ impl ManagementClient {
     }
 }
 
-/// Sends a request, and repeats it once if the connection was lost. RabbitMQ closes a connection five seconds
-/// after its last response (4.0, measured), which is about when the next request is sent.
+/// Sends a request, and repeats it once if the connection was lost. RabbitMQ closes a connection
+/// five seconds after its last response (4.0, measured), which is about when the next request is
+/// sent.
 async fn get(client: &Client, url: Url) -> reqwest::Result<Response> {
     match client.get(url.clone()).send().await {
         Err(error) if error.is_request() && !error.is_connect() && !error.is_timeout() => {
@@ -245,13 +247,14 @@ fn queues_url(api: &ManagementApi) -> Result<Url, Failure> {
     url.query_pairs_mut()
         .clear()
         .append_pair("columns", COLUMNS)
-        // If statistics are turned off, RabbitMQ reports the lengths of the queues only with this parameter.
+        // If statistics are turned off, RabbitMQ reports the lengths of the queues only with this
+        // parameter.
         .append_pair("enable_queue_totals", "true");
     Ok(url)
 }
 
-/// The virtual host in the URL of the broker, percent-encoded. Without a name it is `/`, as in the programs
-/// (`crates/adapters/src/rabbitmq/connection.rs`).
+/// The virtual host in the URL of the broker, percent-encoded. Without a name it is `/`, as in the
+/// programs (`crates/adapters/src/rabbitmq/connection.rs`).
 fn virtual_host(broker_url: &str) -> String {
     let url: Option<Url> = broker_url.trim().parse().ok();
     let path = url.as_ref().map_or("", Url::path);
@@ -357,8 +360,8 @@ mod tests {
         }
     }
 
-    /// Answers one request on each of two connections. Closes the first one when a second request arrives on
-    /// it.
+    /// Answers one request on each of two connections. Closes the first one when a second request
+    /// arrives on it.
     async fn close_on_second_request(listener: TcpListener) {
         const RESPONSE: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n[]";
         let (mut first, _) = listener.accept().await.unwrap();

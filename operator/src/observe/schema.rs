@@ -1,5 +1,5 @@
-//! Recognizes in the readiness report of a pod that the database answers, but does not have the tables that the program needs.
-//! Waiting does not help then.
+//! Recognizes in the readiness report of a pod that the database answers, but does not have the
+//! tables that the program needs. Waiting does not help then.
 
 use crate::build::selector;
 use crate::crd::ChatSystem;
@@ -39,8 +39,8 @@ pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failur
     Some(Failure::new(SCHEMA_MISSING, message))
 }
 
-/// The commands that create the tables, and remove the lost messages from the search index. Redis needs none: its records
-/// belong to ids of applications, which are random and do not come again.
+/// The commands that create the tables, and remove the lost messages from the search index. Redis
+/// needs none: its records belong to ids of applications, which are random and do not come again.
 fn migrate_again(system: &ChatSystem) -> String {
     let (namespace, name) = (system.namespace().unwrap_or_default(), system.name_any());
     let jobs = selector(&name, Component::Migrate);

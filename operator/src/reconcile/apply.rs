@@ -14,7 +14,8 @@ use crate::observe::migration::{self, FailedMigration, Migration};
 use crate::validate::InvalidFields;
 use std::collections::{BTreeSet, HashMap};
 
-/// A server error is reported after this many consecutive failures. A single one is usually temporary.
+/// A server error is reported after this many consecutive failures. A single one is usually
+/// temporary.
 const REPORTED_SERVER_ERRORS: u32 = 3;
 
 /// How far a specification was applied. `status::Observation` explains the fields that it shares.

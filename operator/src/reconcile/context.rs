@@ -46,7 +46,8 @@ impl Context {
         operator_namespace: &str,
         rollout_slots: Arc<RolloutSlots>,
     ) -> reqwest::Result<Self> {
-        // This client only talks to pods in the cluster, by plain HTTP: no proxy, no redirects, no certificates.
+        // This client only talks to pods in the cluster, by plain HTTP: no proxy, no redirects, no
+        // certificates.
         let http = reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()

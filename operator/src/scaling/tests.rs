@@ -1,4 +1,5 @@
-//! Tests each rule with an example, invariants with properties, and the whole control loop in `simulation`.
+//! Tests each rule with an example, invariants with properties, and the whole control loop in
+//! `simulation`.
 
 mod simulation;
 
@@ -578,8 +579,8 @@ proptest! {
         policy in any_policy(), metrics in any_metrics(), history in any_history(), pods in any_pods(),
     ) {
         let first = decide(&policy, metrics, history, pods, at(0));
-        // This operator wrote both the replicas and the status. One that dies between the two writes loses
-        // the history of this decision.
+        // This operator wrote both the replicas and the status. One that dies between the two
+        // writes loses the history of this decision.
         let scaled = PodCounts { replicas: first.replicas, ..pods };
         let second = decide(&policy, metrics, first.history, scaled, at(0));
         let has_no_delay = policy.scale_down_stabilization_seconds == 0;

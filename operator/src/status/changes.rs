@@ -1,5 +1,5 @@
-//! Decides whether a status has changed enough to be written. Small changes of numbers are ignored, because every
-//! write notifies all watchers of the resource.
+//! Decides whether a status has changed enough to be written. Small changes of numbers are ignored,
+//! because every write notifies all watchers of the resource.
 
 use crate::crd::{ChatSystemStatus, WorkerStatus};
 
@@ -21,7 +21,8 @@ pub fn is_significant_change(before: &ChatSystemStatus, after: &ChatSystemStatus
     is_backlog_changed || are_workers_changed || rest(before) != rest(after)
 }
 
-/// Returns `after` with the backlogs of `before`, because backlogs are only updated from time to time.
+/// Returns `after` with the backlogs of `before`, because backlogs are only updated from time to
+/// time.
 pub fn with_backlog_of(before: &ChatSystemStatus, after: ChatSystemStatus) -> ChatSystemStatus {
     let mut workers = after.workers;
     for workers in &mut workers {
@@ -49,8 +50,8 @@ fn is_significant_role_change(before: &WorkerStatus, after: &WorkerStatus) -> bo
         backlog: None,
         ack_rate_per_replica: None,
         ack_rate_time: None,
-        // The peak is only used when the stabilization time ends. If a restart loses the latest one, it is
-        // measured again.
+        // The peak is only used when the stabilization time ends. If a restart loses the latest
+        // one, it is measured again.
         low_peak: None,
         ..status.clone()
     };
@@ -68,7 +69,8 @@ fn has_moved(before: Option<i64>, after: Option<i64>) -> bool {
     }
 }
 
-/// Rounds down to two significant digits, such as 1234 to 1200. More digits would change with every sample.
+/// Rounds down to two significant digits, such as 1234 to 1200. More digits would change with every
+/// sample.
 pub fn round_down(number: u64) -> i64 {
     let mut unit = 1;
     while number / unit >= 100 {

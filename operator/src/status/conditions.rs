@@ -1,5 +1,5 @@
-//! The conditions Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied, BackendsReady,
-//! QueueMetricsAvailable and DeadLetters.
+//! The conditions Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied,
+//! BackendsReady, QueueMetricsAvailable and DeadLetters.
 
 use super::Observation;
 use crate::crd::{ChatSystem, Role};
@@ -11,7 +11,8 @@ use k8s_openapi::jiff::Timestamp;
 
 /// The message during a rollout.
 const ROLLOUT: &str = "workers first, then the API";
-/// The remark about an Ingress without an address. The system may be reachable nevertheless: some controllers report none.
+/// The remark about an Ingress without an address. The system may be reachable nevertheless: some
+/// controllers report none.
 const NO_ADDRESS: &str = ". No ingress controller has reported an address for the Ingress yet; \
                           spec.exposure.ingress.className selects the controller";
 
@@ -52,7 +53,8 @@ pub(crate) fn failed(type_: &'static str, failure: &Failure) -> NewCondition {
 }
 
 impl NewCondition {
-    /// Adds the generation and the transition time, which stays the same if the status did not change.
+    /// Adds the generation and the transition time, which stays the same if the status did not
+    /// change.
     pub(crate) fn complete(
         self,
         generation: Option<i64>,
@@ -102,8 +104,9 @@ pub(super) fn compute(
     all.map(|new| new.complete(generation, before, now)).into()
 }
 
-/// Why pods cannot use the tables, although the migration has succeeded. Missing tables stay reported until the pods work or
-/// another migration starts, even if the pods cannot tell meanwhile, because this report holds back migrations.
+/// Why pods cannot use the tables, although the migration has succeeded. Missing tables stay
+/// reported until the pods work or another migration starts, even if the pods cannot tell
+/// meanwhile, because this report holds back migrations.
 fn schema_failure(
     resource: &ChatSystem,
     observed: &Observation,
@@ -130,7 +133,8 @@ pub(super) fn reported_missing_schema(conditions: &[Condition]) -> Option<Failur
     Some(Failure::new(SCHEMA_MISSING, &found.message))
 }
 
-/// Whether users are served: the API and each worker role have a ready pod. If not, the reason is that of Ready.
+/// Whether users are served: the API and each worker role have a ready pod. If not, the reason is
+/// that of Ready.
 fn available(resource: &ChatSystem, observed: &Observation, ready: &NewCondition) -> NewCondition {
     let type_ = "Available";
     let workers = observed.workers.iter().map(|workers| &workers.rollout);
@@ -180,8 +184,9 @@ fn ready(resource: &ChatSystem, observed: &Observation, cause: Option<&Cause>) -
     ready
 }
 
-/// Reconciling or Stalled, by which Flux and others that follow kstatus know whether to wait for a system that is not ready.
-/// Progressing does not tell this: it is also True while a ready system is scaled.
+/// Reconciling or Stalled, by which Flux and others that follow kstatus know whether to wait for a
+/// system that is not ready. Progressing does not tell this: it is also True while a ready system
+/// is scaled.
 fn unready(type_: &'static str, applies: bool, ready: &NewCondition) -> NewCondition {
     if applies {
         NewCondition {
@@ -194,7 +199,8 @@ fn unready(type_: &'static str, applies: bool, ready: &NewCondition) -> NewCondi
     }
 }
 
-/// The first cause that applies. Those that a person can remove come before steps that the operator waits for.
+/// The first cause that applies. Those that a person can remove come before steps that the operator
+/// waits for.
 fn first_cause(
     resource: &ChatSystem,
     observed: &Observation,
@@ -270,8 +276,8 @@ fn is_rolling_out(observed: &Observation) -> bool {
     observed.is_rolling_out || observed.api.is_none() || rollouts.any(|rollout| !rollout.is_updated)
 }
 
-/// The components that have fewer ready pods than specified. Pods beyond the minimum of an autoscaler do not count, so that
-/// scaling up does not make a system unready.
+/// The components that have fewer ready pods than specified. Pods beyond the minimum of an
+/// autoscaler do not count, so that scaling up does not make a system unready.
 fn missing_pods(resource: &ChatSystem, observed: &Observation) -> Vec<String> {
     let api = &resource.spec.api;
     let autoscaling = api.autoscaling.as_ref();

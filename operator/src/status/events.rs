@@ -1,4 +1,5 @@
-//! The Events. A change of the conditions causes one for each problem when it appears, and for the recovery.
+//! The Events. A change of the conditions causes one for each problem when it appears, and for the
+//! recovery.
 
 use crate::crd::Role;
 use crate::scaling::{QueueMetrics, ScalingDecision};
@@ -12,8 +13,9 @@ pub struct SystemEvent {
     pub note: String,
 }
 
-/// The Events for the change of the conditions from `before` to `after`. The condition Progressing causes none, because the
-/// Deployments have their own Events for rollouts. Reconciling and Stalled only repeat the reason of Ready.
+/// The Events for the change of the conditions from `before` to `after`. The condition Progressing
+/// causes none, because the Deployments have their own Events for rollouts. Reconciling and Stalled
+/// only repeat the reason of Ready.
 pub fn events(before: &[Condition], after: &[Condition]) -> Vec<SystemEvent> {
     let mut events: Vec<SystemEvent> = Vec::new();
     for condition in after {
@@ -27,7 +29,8 @@ pub fn events(before: &[Condition], after: &[Condition]) -> Vec<SystemEvent> {
             "Ready" => true,
             _ => is_problem,
         };
-        // The cause of an unready system is the reason of several conditions, but needs only one Event.
+        // The cause of an unready system is the reason of several conditions, but needs only one
+        // Event.
         let is_duplicate = events.iter().any(|event| event.reason == condition.reason);
         if !is_unchanged && is_relevant && !is_duplicate {
             events.push(SystemEvent {

@@ -697,7 +697,8 @@ fn small_changes_of_numbers_are_not_significant() {
         });
         change(&mut observed);
         let mut status = computed(&resource(|_| ()), &observed, at(0));
-        // A changed transition time alone is significant, so it must not differ here. It is tested above.
+        // A changed transition time alone is significant, so it must not differ here. It is tested
+        // above.
         for condition in &mut status.conditions {
             condition.last_transition_time = Time(at(0));
         }

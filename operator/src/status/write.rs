@@ -1,5 +1,5 @@
-//! Writes statuses and Events. A status is written in one request, which fails if the resource has changed since
-//! it was read.
+//! Writes statuses and Events. A status is written in one request, which fails if the resource has
+//! changed since it was read.
 
 use super::events::SystemEvent;
 use crate::build::MANAGER;
@@ -11,8 +11,8 @@ use kube::{Api, Client, Resource, ResourceExt};
 /// A status that was written, and the version of the resource it was based on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WrittenStatus {
-    /// The resourceVersion of the resource before the write. While this is the newest version that the watch
-    /// has delivered, `status` is newer than the status in that resource.
+    /// The resourceVersion of the resource before the write. While this is the newest version that
+    /// the watch has delivered, `status` is newer than the status in that resource.
     pub based_on: String,
     pub status: ChatSystemStatus,
 }
@@ -76,8 +76,8 @@ impl StatusWriter {
             secondary: None,
         };
         let reference = resource.object_ref(&());
-        // A Recorder merges Events with the same reason into a series for some minutes, and keeps only the first
-        // note. The notes differ, so each Event gets a new Recorder.
+        // A Recorder merges Events with the same reason into a series for some minutes, and keeps
+        // only the first note. The notes differ, so each Event gets a new Recorder.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
         if let Err(error) = recorder.publish(&kubernetes_event, &reference).await {
             tracing::warn!(name = resource.name_any(), %error, "cannot publish an Event");

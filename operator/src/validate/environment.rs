@@ -1,5 +1,5 @@
-//! Checks the settings that users add to pods: they must not override the operator's own settings, nor
-//! contain passwords.
+//! Checks the settings that users add to pods: they must not override the operator's own settings,
+//! nor contain passwords.
 
 use super::{InvalidField, invalid_field};
 use crate::crd::{ChatSystemSpec, OPERATOR_SETTINGS, Role};

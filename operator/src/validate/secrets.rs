@@ -1,5 +1,5 @@
-//! Finds all references to Secrets, and checks that the Secrets and keys exist and that URLs are valid. The values
-//! themselves are not known here.
+//! Finds all references to Secrets, and checks that the Secrets and keys exist and that URLs are
+//! valid. The values themselves are not known here.
 
 use super::{InvalidField, Reason};
 use crate::crd::{ChatSystemSpec, SecretKey};
@@ -19,7 +19,8 @@ pub enum Secrets {
 pub struct SecretFacts {
     /// The keys, each with a checksum that changes with its value.
     pub checksums: BTreeMap<String, String>,
-    /// The keys whose values are not valid URLs, each with the problem, which contains no part of the value.
+    /// The keys whose values are not valid URLs, each with the problem, which contains no part of
+    /// the value.
     pub url_problems: BTreeMap<String, &'static str>,
 }
 

@@ -1,5 +1,6 @@
-//! The Secrets and ConfigMaps that users give to pods through Kubernetes' own fields: variables, further containers and
-//! volumes. Programs read them only when they start, so a change has to replace the pods.
+//! The Secrets and ConfigMaps that users give to pods through Kubernetes' own fields: variables,
+//! further containers and volumes. Programs read them only when they start, so a change has to
+//! replace the pods.
 
 use super::{InvalidField, Observed, Reason, Secrets};
 use crate::crd::ChatSystemSpec;
@@ -26,7 +27,8 @@ struct Source {
     is_optional: bool,
 }
 
-/// The names of the sources of this kind. A name that is missing in its field is left out, because it cannot be read.
+/// The names of the sources of this kind. A name that is missing in its field is left out, because
+/// it cannot be read.
 pub fn source_names(spec: &ChatSystemSpec, kind: SourceKind) -> BTreeSet<String> {
     let sources = sources(spec).into_iter();
     let named = sources.filter(|source| source.kind == kind && !source.name.is_empty());
@@ -60,7 +62,8 @@ pub(super) fn checksums(
     sources.iter().map(read).collect()
 }
 
-/// The sources without which new pods could not start. `own_config_map` does not exist before the first installation.
+/// The sources without which new pods could not start. `own_config_map` does not exist before the
+/// first installation.
 pub(super) fn missing_sources(
     spec: &ChatSystemSpec,
     own_config_map: &str,

@@ -1,4 +1,5 @@
-//! ChatApplications: the operator creates applications through a fake API, and writes their keys into Secrets.
+//! ChatApplications: the operator creates applications through a fake API, and writes their keys
+//! into Secrets.
 
 mod changes;
 mod deletion;
@@ -254,7 +255,8 @@ fn an_invalid_application_is_refused() {
     });
 }
 
-/// Loses the response to the first request that creates or changes a Secret after `is_armed` was set.
+/// Loses the response to the first request that creates or changes a Secret after `is_armed` was
+/// set.
 #[derive(Default)]
 struct LostResponse {
     is_armed: AtomicBool,
@@ -276,8 +278,8 @@ impl Interceptor for LostResponse {
     }
 }
 
-/// Interrupts the first write of the Secret, and the one that replaces its key. There must be one application, whose old key
-/// stays valid.
+/// Interrupts the first write of the Secret, and the one that replaces its key. There must be one
+/// application, whose old key stays valid.
 async fn interrupt(namespace: TestNamespace, is_executed: bool) {
     let _kubelet = FakeKubelet::start(&namespace);
     let lost_response = Arc::new(LostResponse {

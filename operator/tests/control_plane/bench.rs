@@ -1,5 +1,5 @@
-//! `make bench-operator`: measures what many systems cost `chat-operator run`. It is not a test: it fails
-//! if something does not work, not if something is slow.
+//! `make bench-operator`: measures what many systems cost `chat-operator run`. It is not a test: it
+//! fails if something does not work, not if something is slow.
 
 #![expect(clippy::print_stderr, reason = "progress goes to standard error")]
 
@@ -25,7 +25,8 @@ const CONCURRENCY: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Time for the effects of the last change to end.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
-/// How long the idle operator is measured. Every system has at least one complete reconcile in this time.
+/// How long the idle operator is measured. Every system has at least one complete reconcile in this
+/// time.
 const IDLE_TIME: Duration = Duration::from_secs(60);
 
 /// The operator's counters at one moment.
@@ -89,7 +90,8 @@ fn many_systems() {
     });
 }
 
-/// Adds systems to the existing ones, and measures the operator until all are ready, and then while it is idle.
+/// Adds systems to the existing ones, and measures the operator until all are ready, and then while
+/// it is idle.
 async fn measure(
     namespace: &TestNamespace,
     operator: &OperatorProcess,
@@ -126,7 +128,8 @@ async fn measure(
     }
 }
 
-/// Seconds from the management API's first response with a backlog until the only system has more workers.
+/// Seconds from the management API's first response with a backlog until the only system has more
+/// workers.
 async fn measure_scale_up(namespace: &TestNamespace, management: &FakeManagementApi) -> f64 {
     eprintln!("bench: scaling up");
     management.set_backlog(18_000);
@@ -142,7 +145,8 @@ async fn measure_scale_up(namespace: &TestNamespace, management: &FakeManagement
     seconds
 }
 
-/// Starts another operator when all systems exist. Returns its peak resident memory in MB at the start.
+/// Starts another operator when all systems exist. Returns its peak resident memory in MB at the
+/// start.
 async fn measure_start(namespace: &TestNamespace, program: &str) -> f64 {
     eprintln!("bench: starting another operator");
     let operator = OperatorProcess::start_executable(program, namespace, "restarted");

@@ -1,4 +1,5 @@
-//! Access to the control plane that `tests/scripts/offline/control-plane` starts, and a separate namespace for each test.
+//! Access to the control plane that `tests/scripts/offline/control-plane` starts, and a separate
+//! namespace for each test.
 
 use crate::namespace::TestNamespace;
 use futures::FutureExt;
@@ -19,11 +20,12 @@ use tokio::sync::Mutex;
 /// The definition of ChatSystem, followed by that of ChatApplication.
 pub(crate) const DEFINITIONS: &str = include_str!("../../../crds/chatsystem.yaml");
 
-/// Timeout for everything that a test waits for. The operator retries after at most a minute, and the first
-/// retry may fail too.
+/// Timeout for everything that a test waits for. The operator retries after at most a minute, and
+/// the first retry may fail too.
 const TIMEOUT: Duration = Duration::from_secs(150);
-/// The shortest and the longest pause between two polls. Within these bounds, the pause is `PAUSE_FACTOR` times as long as the
-/// last poll took, so that tests that wait leave the API server to the others.
+/// The shortest and the longest pause between two polls. Within these bounds, the pause is
+/// `PAUSE_FACTOR` times as long as the last poll took, so that tests that wait leave the API server
+/// to the others.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 const PAUSE_FACTOR: u32 = 3;
 
@@ -32,7 +34,8 @@ pub(crate) fn in_a_namespace<F: Future<Output = ()>>(test: impl FnOnce(TestNames
     with_control_plane(async |control_plane| control_plane.in_a_namespace(test).await);
 }
 
-/// Like `in_a_namespace`, but the test creates its namespaces itself, with `ControlPlane::in_a_namespace`.
+/// Like `in_a_namespace`, but the test creates its namespaces itself, with
+/// `ControlPlane::in_a_namespace`.
 pub(crate) fn with_control_plane(test: impl AsyncFnOnce(ControlPlane)) {
     // The first test in the process initializes logging; the error in all others is ignored.
     let _ = process::logging::init(&log_filter(), process::settings::LogFormat::Human);
@@ -68,8 +71,8 @@ pub(crate) struct ControlPlane {
 }
 
 impl ControlPlane {
-    /// Runs `test` in a new namespace and deletes the namespace afterwards. Panics if the API server has
-    /// forbidden any request of the operator there.
+    /// Runs `test` in a new namespace and deletes the namespace afterwards. Panics if the API
+    /// server has forbidden any request of the operator there.
     pub(crate) async fn in_a_namespace<T, F: Future<Output = T>>(
         &self,
         test: impl FnOnce(TestNamespace) -> F,
@@ -78,8 +81,8 @@ impl ControlPlane {
         let result = AssertUnwindSafe(test(namespace.clone()))
             .catch_unwind()
             .await;
-        // Read the requests before deleting the namespace: the API server also forbids creating objects in
-        // a namespace that is being deleted.
+        // Read the requests before deleting the namespace: the API server also forbids creating
+        // objects in a namespace that is being deleted.
         let mut forbidden = namespace.requests();
         forbidden.retain(|request| request.code == 403);
         let namespaces: Api<Namespace> = Api::all(namespace.admin.clone());
@@ -106,7 +109,8 @@ pub(crate) fn required_env(name: &str) -> String {
     value.unwrap_or_else(|| panic!("{name} is not set; `make test-control-plane` sets it"))
 }
 
-/// Calls `probe` until it returns a value. Panics after `TIMEOUT`; `expected` says what did not happen.
+/// Calls `probe` until it returns a value. Panics after `TIMEOUT`; `expected` says what did not
+/// happen.
 pub(crate) async fn eventually<T>(expected: &str, probe: impl AsyncFn() -> Option<T>) -> T {
     let value = poll(probe).await;
     value.unwrap_or_else(|| panic!("not within {TIMEOUT:?}: {expected}"))

@@ -8,7 +8,8 @@ use crate::state::{State, state};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// Answers requests for ChatSystems with 404 until `is_installed` is set, as if the definition were missing.
+/// Answers requests for ChatSystems with 404 until `is_installed` is set, as if the definition were
+/// missing.
 #[derive(Default)]
 struct MissingDefinition {
     refused: AtomicUsize,

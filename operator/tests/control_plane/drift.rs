@@ -1,5 +1,5 @@
-//! Drift: the operator restores children that others have changed or deleted, and deletes children that no
-//! longer belong to the system.
+//! Drift: the operator restores children that others have changed or deleted, and deletes children
+//! that no longer belong to the system.
 
 use crate::control_plane::{
     DEFAULT_INGRESS_CLASS, eventually, in_a_namespace, object_meta, with_control_plane,
@@ -113,14 +113,16 @@ fn every_changed_or_deleted_child_is_restored() {
     });
 }
 
-/// Changes and deletes every child that is not in `tested` yet, and waits until the operator restores it.
+/// Changes and deletes every child that is not in `tested` yet, and waits until the operator
+/// restores it.
 async fn change_and_delete_children(
     namespace: &TestNamespace,
     tested: &mut BTreeSet<(Kind, String)>,
 ) {
     let before = state(namespace).await;
     let label = json!({ "metadata": { "labels": { "app.kubernetes.io/managed-by": null } } });
-    // Optional kinds are not watched: the operator sees their changes only in its next complete reconcile.
+    // Optional kinds are not watched: the operator sees their changes only in its next complete
+    // reconcile.
     let reconcile = async |kind: Kind| {
         if Kind::OPTIONAL.contains(&kind) {
             namespace.trigger_reconcile().await;
@@ -266,7 +268,8 @@ fn children_that_another_operator_version_has_left_are_deleted() {
                 }
             }
             assert_eq!(kinds.len(), Kind::iter().len() - 1);
-            // Optional kinds are not watched, so the operator sees them only in its next complete reconcile.
+            // Optional kinds are not watched, so the operator sees them only in its next complete
+            // reconcile.
             namespace.trigger_reconcile().await;
             wait_until_restored(&namespace, &before, "leftovers are deleted").await;
         };
@@ -274,8 +277,8 @@ fn children_that_another_operator_version_has_left_are_deleted() {
     });
 }
 
-/// Creates an object named `leftover` with the labels, owner and specification of `object`, as another version
-/// of the operator could have left it.
+/// Creates an object named `leftover` with the labels, owner and specification of `object`, as
+/// another version of the operator could have left it.
 async fn create_leftover(kind: Kind, api: &Api<DynamicObject>, mut object: DynamicObject) {
     object.metadata = ObjectMeta {
         labels: object.metadata.labels,

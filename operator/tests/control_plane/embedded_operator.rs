@@ -28,7 +28,8 @@ pub(crate) struct EmbeddedOperator {
     last_write_executed: Arc<Notify>,
 }
 
-/// Lets an operator write up to this write, counted from 1. The API server executes it, but the operator gets no response.
+/// Lets an operator write up to this write, counted from 1. The API server executes it, but the
+/// operator gets no response.
 struct LastWrite {
     number: usize,
     executed: Arc<Notify>,
@@ -65,7 +66,8 @@ impl EmbeddedOperator {
         let (kubeconfig, namespace) = (namespace.kubeconfig.clone(), namespace.name.clone());
         let (client_layer, started_watch) = (layer.clone(), watch.clone());
         runtime.spawn(async move {
-            // The client is created here, because its connections end with the runtime that opened them.
+            // The client is created here, because its connections end with the runtime that opened
+            // them.
             let config = client_config(&kubeconfig, "operator").await;
             let client: Client = ClientBuilder::try_from(config)
                 .unwrap()
@@ -106,8 +108,8 @@ impl EmbeddedOperator {
         }
     }
 
-    /// Waits until the API server has executed the last write. It is never answered; the caller has to drop the
-    /// `EmbeddedOperator`.
+    /// Waits until the API server has executed the last write. It is never answered; the caller has
+    /// to drop the `EmbeddedOperator`.
     pub(crate) async fn wait_for_last_write(&self) {
         self.last_write_executed.notified().await;
     }

@@ -1,5 +1,5 @@
-//! Replaces the nodes and controllers that would run pods: it reports the pods of every Deployment as
-//! ready, and every Job as ended.
+//! Replaces the nodes and controllers that would run pods: it reports the pods of every Deployment
+//! as ready, and every Job as ended.
 
 use crate::namespace::TestNamespace;
 use futures::future::BoxFuture;

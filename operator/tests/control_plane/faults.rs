@@ -1,5 +1,5 @@
-//! The connection between the operator and the API server fails in every way, again and again. The result
-//! must equal a new system that was installed without faults.
+//! The connection between the operator and the API server fails in every way, again and again. The
+//! result must equal a new system that was installed without faults.
 
 use crate::control_plane::{eventually, with_control_plane};
 use crate::embedded_operator::EmbeddedOperator;
@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// Maximum number of rounds until every fault has happened. Each round makes a change and undoes it.
+/// Maximum number of rounds until every fault has happened. Each round makes a change and undoes
+/// it.
 const MAX_ROUNDS: usize = 20;
 /// Requests that the operator may make per round, and in addition per fault.
 const MAX_REQUESTS_PER_ROUND: usize = 100;
@@ -28,8 +29,8 @@ const GONE: Action = Action::RespondError(410);
 const TOO_MANY_REQUESTS: Action = Action::RespondError(429);
 const SERVER_ERROR: Action = Action::RespondError(500);
 
-/// The faults for reads, writes, new watches, and events on watches. Each group has its own frequency; the
-/// order depends on a seed.
+/// The faults for reads, writes, new watches, and events on watches. Each group has its own
+/// frequency; the order depends on a seed.
 struct FaultSchedule(Mutex<BTreeMap<&'static str, FaultGroup>>);
 
 struct FaultGroup {
@@ -78,7 +79,8 @@ impl FaultSchedule {
             DropRequest,
             DropResponse,
         ];
-        // These replace an event. After GONE the watch restarts with a list and does not repeat the event.
+        // These replace an event. After GONE the watch restarts with a list and does not repeat the
+        // event.
         let events = [GONE, BreakConnection, GONE, BreakConnection];
         let groups = [
             ("read", group(11, &reads)),
@@ -123,8 +125,9 @@ impl Interceptor for FaultSchedule {
     }
 }
 
-/// Calls `change` and `undo` in turns until every fault has happened. After each `change`, which gets the
-/// number of the round, the system must equal one that was installed with `specify` and without faults.
+/// Calls `change` and `undo` in turns until every fault has happened. After each `change`, which
+/// gets the number of the round, the system must equal one that was installed with `specify` and
+/// without faults.
 fn test_with_faults(
     seed: u64,
     specify: fn(&mut ChatSystem),

@@ -1,4 +1,5 @@
-//! What most tests start with. Each fixture has a namespace of its own, and runs until the test ends.
+//! What most tests start with. Each fixture has a namespace of its own, and runs until the test
+//! ends.
 
 use crate::control_plane::in_a_namespace;
 use crate::embedded_operator::EmbeddedOperator;

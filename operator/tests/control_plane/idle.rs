@@ -4,13 +4,15 @@ use crate::fixtures::with_a_running_system;
 use crate::namespace::Request;
 use std::time::Duration;
 
-/// Timeout for the two complete reconciles that the test waits for. They are at most a minute apart.
+/// Timeout for the two complete reconciles that the test waits for. They are at most a minute
+/// apart.
 const TIMEOUT: Duration = Duration::from_secs(230);
 
 #[test]
 fn an_idle_operator_writes_nothing() {
     with_a_running_system(async |namespace, _| {
-        // The management API does not exist. The operator writes this to the status after its first queries.
+        // The management API does not exist. The operator writes this to the status after its first
+        // queries.
         namespace
             .wait_for_reason("QueueMetricsAvailable", "ManagementUnreachable")
             .await;

@@ -247,8 +247,8 @@ fn a_refused_child_is_reported_and_does_not_block_other_changes() {
     with_a_running_system(async |namespace, _| {
         let before = state(&namespace).await;
         let audit = |schedule: &str| json!({ "spec": { "audit": { "schedule": schedule } } });
-        // The range ends before it begins. The rules of the definition accept this, but the API server refuses
-        // the CronJob.
+        // The range ends before it begins. The rules of the definition accept this, but the API
+        // server refuses the CronJob.
         namespace.patch(audit("30-10 * * * *")).await;
         namespace.wait_for_reason("Ready", "ApplyRefused").await;
         namespace

@@ -1,5 +1,5 @@
-//! A layer between an operator and the API server. It counts the requests and lets an `Interceptor` decide what
-//! happens to each.
+//! A layer between an operator and the API server. It counts the requests and lets an `Interceptor`
+//! decide what happens to each.
 
 use axum::body::{Body as ResponseBody, Bytes, to_bytes};
 use axum::http::{Method, Request, Response};
@@ -108,7 +108,8 @@ impl InterceptorLayer {
                     (_, Action::RespondError(code)) => {
                         *has_ended = true;
                         let event = json!({ "type": "ERROR", "object": error_status(code) });
-                        // The data before may end in the middle of a line, hence the leading newline.
+                        // The data before may end in the middle of a line, hence the leading
+                        // newline.
                         Some(Ok(Bytes::from(format!("\n{event}\n"))))
                     }
                     (..) => {

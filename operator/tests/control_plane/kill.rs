@@ -1,9 +1,12 @@
-//! An operator is killed after a write, before it gets the response. The next operator must reach the same state as one that was
-//! never killed. Two operators that run at the same time must reach it too.
+//! An operator is killed after a write, before it gets the response. The next operator must reach
+//! the same state as one that was never killed. Two operators that run at the same time must reach
+//! it too.
 //!
-//! By default, there is a kill after every third write. `make test-long` sets KILL_EVERY=1: a kill after each one.
+//! By default, there is a kill after every third write. `make test-long` sets KILL_EVERY=1: a kill
+//! after each one.
 //!
-//! A kill before a write is the same as one after the previous write, because an operator writes one object after the other.
+//! A kill before a write is the same as one after the previous write, because an operator writes
+//! one object after the other.
 
 use crate::control_plane::{env_or, in_a_namespace, with_control_plane};
 use crate::embedded_operator::EmbeddedOperator;
@@ -28,8 +31,8 @@ async fn wait_for(namespace: &TestNamespace, expected: &State, context: &str) {
     wait_for_state(namespace, expected, |state| state, context).await;
 }
 
-/// Installs a system with an operator that is killed after `last_write`, and lets a second operator finish.
-/// Returns the final state, and how many writes the first operator made.
+/// Installs a system with an operator that is killed after `last_write`, and lets a second operator
+/// finish. Returns the final state, and how many writes the first operator made.
 async fn install(namespace: TestNamespace, last_write: usize) -> (State, usize) {
     let _kubelet = FakeKubelet::start(&namespace);
     let first = EmbeddedOperator::start_until_write(&namespace, last_write);
@@ -75,8 +78,8 @@ fn an_installation_completes_after_the_operator_is_killed_after_a_write() {
     });
 }
 
-/// Deletes a system whose operator was killed after `last_write`, creates it again at once, waits until a second
-/// operator has reached `expected`, and deletes it again.
+/// Deletes a system whose operator was killed after `last_write`, creates it again at once, waits
+/// until a second operator has reached `expected`, and deletes it again.
 async fn delete(namespace: TestNamespace, last_write: usize, expected: &State) {
     let _kubelet = FakeKubelet::start(&namespace);
     let first = EmbeddedOperator::start_until_write(&namespace, last_write);
@@ -117,8 +120,8 @@ fn a_deletion_completes_after_the_operator_is_killed_after_a_write() {
     });
 }
 
-/// Applies two patches in turns, each time with an operator that is killed after another write. Both patches change the same
-/// fields, so it makes the same writes for both.
+/// Applies two patches in turns, each time with an operator that is killed after another write.
+/// Both patches change the same fields, so it makes the same writes for both.
 async fn alternate(namespace: &TestNamespace, first: Value, second: Value) {
     let patches = [first, second];
     let _kubelet = FakeKubelet::start(namespace);
@@ -142,7 +145,8 @@ async fn alternate(namespace: &TestNamespace, first: Value, second: Value) {
         "the patches change something"
     );
     assert!(max_writes > 0);
-    // After its start an operator applies every child once. This changes nothing, but these are writes too.
+    // After its start an operator applies every child once. This changes nothing, but these are
+    // writes too.
     let writes = max_writes + states[1].len();
     for (number, last_write) in kills(writes).enumerate() {
         let (patch, expected) = (&patches[number % 2], &states[number % 2]);

@@ -1,5 +1,5 @@
-//! Optional kinds (HTTPRoute, PodMonitor), which not every cluster knows: a system before and after their
-//! definitions are installed, and when one has been removed.
+//! Optional kinds (HTTPRoute, PodMonitor), which not every cluster knows: a system before and after
+//! their definitions are installed, and when one has been removed.
 
 use crate::control_plane::{ControlPlane, eventually, with_control_plane};
 use crate::embedded_operator::EmbeddedOperator;
@@ -12,8 +12,9 @@ use serde_json::json;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
 
-/// Installs the definitions of the optional kinds, once per process. They cannot be removed again while
-/// other tests use them, so the first test that needs them also checks how a system behaves without them.
+/// Installs the definitions of the optional kinds, once per process. They cannot be removed again
+/// while other tests use them, so the first test that needs them also checks how a system behaves
+/// without them.
 pub(crate) async fn install_optional_kinds(control_plane: &ControlPlane) {
     static INSTALLED: OnceCell<()> = OnceCell::const_new();
     let test_and_install = async || control_plane.in_a_namespace(test_before_and_after).await;
@@ -67,8 +68,8 @@ async fn test_before_and_after(namespace: TestNamespace) {
         }
         existing
     };
-    // A new operator checks at once which kinds the cluster knows; a running one repeats the check only
-    // after a minute.
+    // A new operator checks at once which kinds the cluster knows; a running one repeats the check
+    // only after a minute.
     let _operator = EmbeddedOperator::start(&namespace);
     eventually("there are an HTTPRoute and a PodMonitor", async || {
         (existing().await == ["HTTPRoute", "PodMonitor"]).then_some(())
@@ -85,7 +86,8 @@ async fn test_before_and_after(namespace: TestNamespace) {
     .await;
 }
 
-/// Answers requests for PodMonitors as if the kind had been removed after the operator looked which kinds there are.
+/// Answers requests for PodMonitors as if the kind had been removed after the operator looked which
+/// kinds there are.
 struct WithoutPodMonitors;
 
 impl Interceptor for WithoutPodMonitors {

@@ -1,8 +1,8 @@
 //! A system that was changed many times, in random order, must equal a new system with the same
 //! specification.
 //!
-//! Several systems are changed concurrently. Together they get each change once, or as many as the environment variable
-//! MUTATIONS says. SEED selects the order.
+//! Several systems are changed concurrently. Together they get each change once, or as many as the
+//! environment variable MUTATIONS says. SEED selects the order.
 
 use crate::control_plane::{ControlPlane, env_or, with_control_plane};
 use crate::embedded_operator::EmbeddedOperator;
@@ -247,8 +247,8 @@ async fn install_new(namespace: TestNamespace, spec: ChatSystemSpec) -> State {
     without_replicas(state(&namespace).await)
 }
 
-/// Removes the replicas and the status of Deployments: within its bounds, the number of pods also depends
-/// on earlier specifications.
+/// Removes the replicas and the status of Deployments: within its bounds, the number of pods also
+/// depends on earlier specifications.
 fn without_replicas(mut state: State) -> State {
     for (name, object) in &mut state {
         if name.starts_with("Deployment ") {

@@ -1,5 +1,5 @@
-//! The namespace of a test: functions to create and change its objects, to read the operator's requests,
-//! and to wait for a state.
+//! The namespace of a test: functions to create and change its objects, to read the operator's
+//! requests, and to wait for a state.
 
 use crate::control_plane::{
     client_config, eventually, install_definition, install_prerequisites, object_meta,
@@ -259,7 +259,8 @@ impl TestNamespace {
         }
     }
 
-    /// Status and reason of a condition. `None` while the status does not cover the newest specification.
+    /// Status and reason of a condition. `None` while the status does not cover the newest
+    /// specification.
     pub(crate) async fn condition(&self, type_: &str) -> Option<(String, String)> {
         condition(&self.systems().get_opt("acme").await.unwrap()?, type_)
     }
@@ -288,7 +289,8 @@ impl TestNamespace {
             .collect()
     }
 
-    /// Waits until the system is ready, with the requested version and number of replicas everywhere.
+    /// Waits until the system is ready, with the requested version and number of replicas
+    /// everywhere.
     pub(crate) async fn wait_until_rolled_out(&self) {
         self.wait_until_ready().await;
         eventually(
@@ -310,7 +312,8 @@ impl TestNamespace {
                         let bounds = &spec.workers.role(role).autoscaling;
                         bounds.min_replicas..=bounds.max_replicas
                     };
-                    // No controller acts on HorizontalPodAutoscalers here, so any number above 0 is accepted.
+                    // No controller acts on HorizontalPodAutoscalers here, so any number above 0 is
+                    // accepted.
                     let replicas = match name.strip_prefix("acme-worker-") {
                         None if spec.api.autoscaling.is_some() => 1..=i32::MAX,
                         None => spec.api.replicas..=spec.api.replicas,
@@ -328,8 +331,8 @@ impl TestNamespace {
         self.wait_until_ready().await;
     }
 
-    /// Like `wait_until_rolled_out`, but first waits until this annotation of the API's pods differs from
-    /// `before`.
+    /// Like `wait_until_rolled_out`, but first waits until this annotation of the API's pods
+    /// differs from `before`.
     pub(crate) async fn wait_until_rolled_out_after(&self, before: &str, annotation: &str) {
         eventually("the pods of the API are replaced", async || {
             (self.pod_annotation("acme-api", annotation).await != before).then_some(())
@@ -374,8 +377,9 @@ impl TestNamespace {
         .await;
     }
 
-    /// Installs an admission webhook that never answers, so that the API server refuses the requests that it
-    /// selects in this namespace. `selection` contains its `rules` and `matchConditions`.
+    /// Installs an admission webhook that never answers, so that the API server refuses the
+    /// requests that it selects in this namespace. `selection` contains its `rules` and
+    /// `matchConditions`.
     pub(crate) async fn install_broken_webhook(&self, selection: Value) {
         let mut webhook = json!({
             "name": "broken.example.com",
@@ -434,7 +438,8 @@ impl TestNamespace {
     }
 }
 
-/// Status and reason of a condition. `None` while the status does not cover the newest specification.
+/// Status and reason of a condition. `None` while the status does not cover the newest
+/// specification.
 fn condition(system: &ChatSystem, type_: &str) -> Option<(String, String)> {
     let status = system.status.as_ref()?;
     if status.observed_generation != system.metadata.generation {

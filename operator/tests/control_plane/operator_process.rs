@@ -1,5 +1,5 @@
-//! `chat-operator run` as a process: it reports its state, ends cleanly when it is stopped, and a new process takes over. And
-//! `chat-operator preview`.
+//! `chat-operator run` as a process: it reports its state, ends cleanly when it is stopped, and a
+//! new process takes over. And `chat-operator preview`.
 
 use crate::control_plane::{eventually, in_a_namespace, log_filter};
 use crate::embedded_operator::OPERATOR_NAMESPACE;

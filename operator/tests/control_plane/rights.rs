@@ -1,5 +1,5 @@
-//! Every right that the chart grants must be needed. All other tests find missing rights: they fail if the API
-//! server forbids any request of the operator.
+//! Every right that the chart grants must be needed. All other tests find missing rights: they fail
+//! if the API server forbids any request of the operator.
 
 pub(crate) mod granted;
 
@@ -8,14 +8,15 @@ use granted::{RIGHTS, Right, granted_rights};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The rights that no request in the audit log shows: the API server checks them when an owner reference is written.
+/// The rights that no request in the audit log shows: the API server checks them when an owner
+/// reference is written.
 const NOT_LOGGED: [(&str, &str, &str); 2] = [
     ("chatsystem.io", "chatsystems/finalizers", "update"),
     ("", "secrets", "delete"),
 ];
 
-/// The rights that the operator needed for the request in this entry of the audit log. An apply that
-/// creates an object needs `create` as well as `patch`.
+/// The rights that the operator needed for the request in this entry of the audit log. An apply
+/// that creates an object needs `create` as well as `patch`.
 fn used_rights(entry: &Value) -> Vec<Right> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (object, code) = (&entry["objectRef"], &entry["responseStatus"]["code"]);

@@ -624,8 +624,8 @@ fn a_failed_migration_stops_the_rollout_and_keeps_the_old_version() {
             .await;
         namespace.wait_until_ready().await;
         let mut after = state(&namespace).await;
-        // The failed migration Job is kept for people to inspect, so `state` may contain it instead of the
-        // successful one.
+        // The failed migration Job is kept for people to inspect, so `state` may contain it instead
+        // of the successful one.
         after.insert("Job migration".to_owned(), before["Job migration"].clone());
         assert_eq!(after, before);
     });

@@ -1,5 +1,5 @@
-//! The validation rules in the definition of ChatSystem, which the API server checks. Each rule must refuse an
-//! invalid resource, with the name of the field, and accept a valid one.
+//! The validation rules in the definition of ChatSystem, which the API server checks. Each rule
+//! must refuse an invalid resource, with the name of the field, and accept a valid one.
 
 mod schedules;
 mod text;
@@ -10,11 +10,12 @@ use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
 
 struct Rule {
-    /// Merge patches for the ten-line sample. The rule refuses the first result and accepts the second.
+    /// Merge patches for the ten-line sample. The rule refuses the first result and accepts the
+    /// second.
     refused: Value,
     accepted: Value,
-    /// The patch for a resource that is created first and then updated with `refused` and `accepted`.
-    /// `None`: the rule is tested on new resources.
+    /// The patch for a resource that is created first and then updated with `refused` and
+    /// `accepted`. `None`: the rule is tested on new resources.
     before: Option<Value>,
     /// The field and the message of the error.
     field: String,

@@ -26,7 +26,8 @@ use std::time::Instant;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// A fake RabbitMQ management API. It reports a backlog in `chat.messages`, and that the other queues are empty.
+/// A fake RabbitMQ management API. It reports a backlog in `chat.messages`, and that the other
+/// queues are empty.
 #[derive(Clone)]
 pub(crate) struct FakeManagementApi {
     /// The number of ready messages. If it is negative, the API answers 503.
@@ -180,7 +181,8 @@ fn workers_scale_with_the_backlog_and_stay_while_it_is_unknown() {
     });
 }
 
-/// Answers every write of the status with a conflict, as if another client had always written it before.
+/// Answers every write of the status with a conflict, as if another client had always written it
+/// before.
 struct StatusConflicts;
 
 impl Interceptor for StatusConflicts {
@@ -311,7 +313,8 @@ fn a_hibernating_system_has_no_pods_until_it_wakes() {
         namespace.wait_until_ready().await;
         let jobs = migrations(&namespace).await;
 
-        // Without pods, nothing needs the Secret. The new version is migrated when the system wakes.
+        // Without pods, nothing needs the Secret. The new version is migrated when the system
+        // wakes.
         namespace.delete_secret("acme-redis").await;
         let asleep = json!({ "hibernate": true, "version": "0.2.0" });
         namespace.patch(json!({ "spec": asleep })).await;
@@ -365,7 +368,8 @@ fn a_system_is_scaled_and_hibernates_even_if_the_operator_may_not_read_secrets()
     });
 }
 
-/// Delays the next event of a Deployment after the API was scaled, by breaking the connection of its watch.
+/// Delays the next event of a Deployment after the API was scaled, by breaking the connection of
+/// its watch.
 #[derive(Default)]
 struct LateEvent {
     is_due: AtomicBool,

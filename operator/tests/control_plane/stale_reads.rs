@@ -1,5 +1,5 @@
-//! An operator that starts and reads an outdated state, as from an API server that lags behind. It acts on
-//! this state, and must correct the result once it sees the current one.
+//! An operator that starts and reads an outdated state, as from an API server that lags behind. It
+//! acts on this state, and must correct the result once it sees the current one.
 
 use crate::control_plane::{eventually, in_a_namespace};
 use crate::embedded_operator::EmbeddedOperator;
@@ -38,7 +38,8 @@ fn is_list(path: &str) -> bool {
     inside.is_some_and(|inside| inside.split('/').count() == 2)
 }
 
-/// Answers the first list request for each kind from `recorded`, and refuses watches until `is_current` is set.
+/// Answers the first list request for each kind from `recorded`, and refuses watches until
+/// `is_current` is set.
 struct StaleLists {
     recorded: Arc<RecordedLists>,
     is_current: AtomicBool,

@@ -1,5 +1,5 @@
-//! The objects in a namespace, without the fields that differ from one installation to the next: uids,
-//! times, checksums of Secrets and managed fields.
+//! The objects in a namespace, without the fields that differ from one installation to the next:
+//! uids, times, checksums of Secrets and managed fields.
 
 use crate::control_plane::{eventually, poll};
 use crate::namespace::TestNamespace;
@@ -14,9 +14,9 @@ use strum::IntoEnumIterator;
 /// Objects by kind and name, such as `Ingress acme-api`.
 pub(crate) type State = BTreeMap<String, Value>;
 
-/// All objects of the children's kinds, also those of other owners. The names of migration Jobs contain a hash
-/// that differs between installations, so they share the entry `Job migration`; it holds the last one
-/// listed.
+/// All objects of the children's kinds, also those of other owners. The names of migration Jobs
+/// contain a hash that differs between installations, so they share the entry `Job migration`; it
+/// holds the last one listed.
 pub(crate) async fn state(namespace: &TestNamespace) -> State {
     let mut state = State::new();
     for kind in Kind::iter() {
@@ -102,8 +102,8 @@ pub(crate) async fn delete_system(namespace: &TestNamespace) {
     .await;
 }
 
-/// Waits until the state of the namespace, after `view`, equals `expected`. Panics with the differences
-/// after the timeout.
+/// Waits until the state of the namespace, after `view`, equals `expected`. Panics with the
+/// differences after the timeout.
 pub(crate) async fn wait_for_state(
     namespace: &TestNamespace,
     expected: &State,

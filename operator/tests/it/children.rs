@@ -1,5 +1,5 @@
-//! The child objects: those of the samples must equal the committed files, and some rules hold for every
-//! system.
+//! The child objects: those of the samples must equal the committed files, and some rules hold for
+//! every system.
 
 use crate::samples::{
     FULL, TEN_LINES, full, pod_spec, pod_templates, sample, secrets, system, with_secrets,
@@ -71,8 +71,8 @@ fn names_of_children_are_within_the_limits_of_kubernetes() {
     resource.metadata.name = Some("a".repeat(40));
     for name in names(&build(&system(&resource))) {
         let (kind, name) = name.split_once(' ').unwrap();
-        // Kubernetes appends eleven characters to the name of a CronJob to name its Jobs, and puts these
-        // names into labels, which have at most 63 characters.
+        // Kubernetes appends eleven characters to the name of a CronJob to name its Jobs, and puts
+        // these names into labels, which have at most 63 characters.
         let limit = if kind == "CronJob" { 52 } else { 63 };
         assert!(name.len() <= limit, "{kind} {name}");
     }

@@ -1,5 +1,5 @@
-//! The resource definitions: they must equal the committed file, be small enough, describe every field, and
-//! accept the samples.
+//! The resource definitions: they must equal the committed file, be small enough, describe every
+//! field, and accept the samples.
 
 use crate::samples::FULL;
 use kube::CustomResourceExt;
@@ -120,8 +120,8 @@ fn every_sample_is_valid_by_the_schema() {
     assert_eq!(spec, sample["spec"], "the sample contains every field");
 }
 
-/// What is wrong with a sample. A structural schema does not forbid unknown fields, but the API server's strict validation
-/// does.
+/// What is wrong with a sample. A structural schema does not forbid unknown fields, but the API
+/// server's strict validation does.
 fn errors(mut schema: Value, sample: &Value) -> Vec<String> {
     forbid_unknown_fields(&mut schema);
     for name in ["apiVersion", "kind", "metadata"] {

@@ -1,5 +1,5 @@
-//! The programs must accept every setting that the operator writes, and every file named in a setting must be
-//! mounted.
+//! The programs must accept every setting that the operator writes, and every file named in a
+//! setting must be mounted.
 
 use crate::samples::{FULL, TEN_LINES, pod_spec, pod_templates, sample, system};
 use clap::{Arg, Args, Command};
@@ -69,8 +69,8 @@ fn container_context(pod: &PodSpec, config: &ConfigMap, plaintext: bool) -> Cont
 }
 
 impl ContainerContext {
-    /// The settings that a program reads in this container. They are passed as flags, and secrets and mounted files are
-    /// written to a temporary directory.
+    /// The settings that a program reads in this container. They are passed as flags, and secrets
+    /// and mounted files are written to a temporary directory.
     fn settings<S: Args>(&self) -> S {
         let directory = tempfile::tempdir().unwrap();
         let command = S::augment_args(Command::new("program").no_binary_name(true));
@@ -98,8 +98,8 @@ impl ContainerContext {
     }
 }
 
-/// The settings that the programs of a system read at their start: those of the API, and those of each
-/// component that runs `chat-worker`. Panics if a program does not know a setting.
+/// The settings that the programs of a system read at their start: those of the API, and those of
+/// each component that runs `chat-worker`. Panics if a program does not know a setting.
 fn settings(resource: &ChatSystem, plaintext: bool) -> (Api, Vec<(Component, Worker)>) {
     let objects = build(&system(resource));
     let mut api = None;
@@ -256,7 +256,8 @@ fn every_setting_of_the_operator_exists_and_is_reserved() {
     for (name, _) in OPERATOR_SETTINGS {
         assert!(process::is_known(name), "{name}");
     }
-    // Everything that the operator writes must be in `OPERATOR_SETTINGS`, so that users cannot set it.
+    // Everything that the operator writes must be in `OPERATOR_SETTINGS`, so that users cannot set
+    // it.
     let objects = build(&system(&sample(FULL)));
     for name in objects.config_map.data.unwrap().keys() {
         assert!(

@@ -1,5 +1,5 @@
-//! Resources from files, which no API server has checked: every resource that can be read can also be written,
-//! validated and built.
+//! Resources from files, which no API server has checked: every resource that can be read can also
+//! be written, validated and built.
 
 use crate::samples::{FULL, TEN_LINES, without_cluster};
 use model::testing::mutated;

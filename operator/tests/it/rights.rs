@@ -15,7 +15,8 @@ fn the_tests_grant_what_the_chart_grants() {
         .split_once("{{- define \"chat-operator.rules\" -}}\n")
         .unwrap();
     let (rules, _) = rules.split_once("\n{{- end }}\n").unwrap();
-    // Apart from the optional list of Secret names, which the chart leaves out by default, they are plain YAML.
+    // Apart from the optional list of Secret names, which the chart leaves out by default, they are
+    // plain YAML.
     let plain: Vec<_> = rules.lines().filter(|line| !line.contains("{{")).collect();
     let rules = serde_saphyr::from_str(&plain.join("\n")).unwrap();
     assert_eq!(granted_rights(&tested), granted_rights(&rules));

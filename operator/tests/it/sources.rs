@@ -1,5 +1,5 @@
-//! Every field through which pods can read a Secret or a ConfigMap: a changed value replaces the pods that read it, and a
-//! missing one is reported with its field.
+//! Every field through which pods can read a Secret or a ConfigMap: a changed value replaces the
+//! pods that read it, and a missing one is reported with its field.
 
 use crate::samples::{TEN_LINES, pod_templates, sample, secrets, with_secrets};
 use operator::build::build;
@@ -8,8 +8,9 @@ use operator::validate::{Observed, SecretFacts, validate};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The path of a field, the part of the specification that contains it, and the number of Deployments that read it. Each field
-/// refers to the key `read` of the object `mine`, or to all of its keys.
+/// The path of a field, the part of the specification that contains it, and the number of
+/// Deployments that read it. Each field refers to the key `read` of the object `mine`, or to all of
+/// its keys.
 fn references() -> Vec<(String, Value, usize)> {
     let mut references = Vec::new();
     for kind in ["secret", "configMap"] {

@@ -1,5 +1,6 @@
-//! Accepting messages over HTTP, up to the confirm of the broker, compared with the unsafe baseline on the
-//! same servers. No worker runs, because the baseline has none; `drain` measures the workers.
+//! Accepting messages over HTTP, up to the confirm of the broker, compared with the unsafe baseline
+//! on the same servers. No worker runs, because the baseline has none; `drain` measures the
+//! workers.
 
 use super::progress;
 use super::system::{KEYS_AND_RATE_LIMITS, System};
@@ -20,8 +21,8 @@ pub(crate) const CONNECTIONS: [usize; 2] = [64, 256];
 const CHATS: u64 = 16;
 /// Prepared requests.
 const REQUESTS: usize = 4_096;
-/// Prepared requests with idempotency keys. Each key must be used only once, so there are more than the API
-/// can answer in one measurement.
+/// Prepared requests with idempotency keys. Each key must be used only once, so there are more than
+/// the API can answer in one measurement.
 const KEYS: usize = 150_000;
 const MESSAGES: &str = "chat.messages";
 

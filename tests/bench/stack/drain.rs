@@ -1,5 +1,6 @@
-//! Draining a full queue: a worker that consumes, classifies, inserts, counts, publishes for the index and
-//! acks, compared with a loop that only consumes, inserts and acks. Both get the same commands, published once.
+//! Draining a full queue: a worker that consumes, classifies, inserts, counts, publishes for the
+//! index and acks, compared with a loop that only consumes, inserts and acks. Both get the same
+//! commands, published once.
 
 use super::publish::CommandPublisher;
 use super::rows::Database;
@@ -26,7 +27,8 @@ const PREFETCH: u16 = 1_000;
 const QUEUE: &str = "chat.messages";
 const PLAIN_QUEUE: &str = "plain";
 const PLAIN_TABLE: &str = "plain_messages";
-/// The threads of MySQL that execute the statements of the worker, the only other client of its database.
+/// The threads of MySQL that execute the statements of the worker, the only other client of its
+/// database.
 const WORKER_THREADS: &str = "SELECT thread_id FROM performance_schema.threads \
                               WHERE processlist_db = DATABASE() AND processlist_id <> CONNECTION_ID()";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -83,8 +85,8 @@ pub(crate) async fn measure(
     Ok(versions(&system).await)
 }
 
-/// Measures the rows per second between the worker's first and last committed batch, the processor time that the worker uses
-/// for a row, and the share of the log of changes.
+/// Measures the rows per second between the worker's first and last committed batch, the processor
+/// time that the worker uses for a row, and the share of the log of changes.
 async fn drain(
     system: &mut System,
     database: &mut Database,
@@ -123,8 +125,9 @@ async fn drain(
     Ok(())
 }
 
-/// Microseconds that MySQL has spent on the statements of the worker: on those that write the log of changes, and on all of
-/// them. Both include waits for locks, and end with the worker's connections.
+/// Microseconds that MySQL has spent on the statements of the worker: on those that write the log
+/// of changes, and on all of them. Both include waits for locks, and end with the worker's
+/// connections.
 async fn statement_times_us(database: &mut Database) -> Result<(f64, f64)> {
     // The more common summary by digest leaves out prepared statements.
     let log = format!(

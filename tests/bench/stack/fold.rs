@@ -14,7 +14,8 @@ use std::time::Instant;
 
 /// Ledger rows to fold, distributed evenly over the chats.
 const ROWS: u64 = 100_000;
-/// The number of chats in the ledger. It matters because a transaction writes the count of each chat once.
+/// The number of chats in the ledger. It matters because a transaction writes the count of each
+/// chat once.
 pub(crate) const CHATS: [u64; 2] = [50, 1_000];
 const ROWS_PER_STATEMENT: u64 = 1_000;
 /// Database connections, as many as a worker has.

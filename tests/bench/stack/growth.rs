@@ -1,8 +1,8 @@
-//! Which latencies grow with the number of messages: sends the requests of `make bench` in turns to a small
-//! and a large cluster on the same servers.
+//! Which latencies grow with the number of messages: sends the requests of `make bench` in turns to
+//! a small and a large cluster on the same servers.
 //!
-//! The messages are inserted directly into MySQL. The index is filled by commands in the queue, like those
-//! that workers publish.
+//! The messages are inserted directly into MySQL. The index is filled by commands in the queue,
+//! like those that workers publish.
 
 use super::progress;
 use super::publish::CommandPublisher;
@@ -24,7 +24,8 @@ use std::time::{Duration, Instant};
 use testkit::cluster::Role;
 
 const CHATS: u64 = 1 + GROWING_CHATS;
-/// Rows per transaction while filling, keys per index command, and messages between two lines of progress.
+/// Rows per transaction while filling, keys per index command, and messages between two lines of
+/// progress.
 const ROWS_PER_TRANSACTION: u64 = 2_000;
 const KEYS_PER_COMMAND: usize = 1_000;
 const PROGRESS_EVERY: u64 = 200_000;
@@ -67,7 +68,8 @@ impl FilledSystem {
         let measured = measure_requests(&self.application, self.messages, kind, samples).await?;
         measured.record(&name, results);
         if let RequestKind::Insert = kind {
-            // The API answers after the broker's confirm. The worker's metrics contain the time in the database.
+            // The API answers after the broker's confirm. The worker's metrics contain the time in
+            // the database.
             let after = self
                 .wait_until_stored(before.commands + samples as f64)
                 .await?;
@@ -166,7 +168,8 @@ fn row(app: i64, chat: u64, number: u64, content: String) -> Result<MessageRow> 
     })
 }
 
-/// Records the last number and the count of messages of each chat, as the chat itself would have done.
+/// Records the last number and the count of messages of each chat, as the chat itself would have
+/// done.
 async fn insert_counts(database: &mut Database, app: i64, messages: u64) -> Result<()> {
     let messages_per_chat = (messages - CONSTANT_MESSAGES) / GROWING_CHATS;
     for chat in 1..=CHATS {

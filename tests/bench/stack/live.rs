@@ -1,4 +1,5 @@
-//! Events of a cluster: from the API through the queue and the worker, and back through `chat-api` to the readers.
+//! Events of a cluster: from the API through the queue and the worker, and back through `chat-api`
+//! to the readers.
 
 use super::progress;
 use super::system::System;

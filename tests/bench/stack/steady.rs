@@ -1,5 +1,5 @@
-//! A steady stream of messages through the whole system, and the time from the answer to a create until a
-//! search finds the message.
+//! A steady stream of messages through the whole system, and the time from the answer to a create
+//! until a search finds the message.
 
 use super::progress;
 use super::system::System;
@@ -23,7 +23,8 @@ const CHATS: u64 = 16;
 const REQUESTS: usize = 4_096;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Timeout of the search for a message. If it is reached, the system cannot keep up, and the lag is recorded as this time.
+/// Timeout of the search for a message. If it is reached, the system cannot keep up, and the lag is
+/// recorded as this time.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// 2^64 divided by the golden ratio (Knuth, The Art of Computer Programming, volume 3, 6.4).

@@ -1,4 +1,5 @@
-//! A cluster on the shared servers with one process of each kind, which can be controlled and measured.
+//! A cluster on the shared servers with one process of each kind, which can be controlled and
+//! measured.
 
 use super::broker::Broker;
 use crate::application::ADMIN_KEY;

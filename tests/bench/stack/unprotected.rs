@@ -1,9 +1,9 @@
-//! The baseline for accepting messages on a cluster, without the chat's guarantees: it takes a number with
-//! INCR, publishes to a quorum queue, and answers after the confirm.
+//! The baseline for accepting messages on a cluster, without the chat's guarantees: it takes a
+//! number with INCR, publishes to a quorum queue, and answers after the confirm.
 //!
-//! It has no authentication, no rate limits and no idempotency keys. If Redis loses its data, numbers are
-//! assigned again. A message that no queue receives counts as confirmed. A client that disconnects
-//! interrupts its request halfway.
+//! It has no authentication, no rate limits and no idempotency keys. If Redis loses its data,
+//! numbers are assigned again. A message that no queue receives counts as confirmed. A client that
+//! disconnects interrupts its request halfway.
 
 use crate::application::MESSAGES;
 use crate::bare::{Accepted, NewMessage};

@@ -1,5 +1,5 @@
-//! The versions of the measured servers, for the report. A server whose version cannot be read is left out,
-//! and so is RabbitMQ, because its client does not pass on the broker's version.
+//! The versions of the measured servers, for the report. A server whose version cannot be read is
+//! left out, and so is RabbitMQ, because its client does not pass on the broker's version.
 
 use super::system::System;
 use crate::connection::{Connection, get};

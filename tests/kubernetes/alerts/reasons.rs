@@ -1,4 +1,5 @@
-//! The reasons for alerts: each function creates some, waits for their alerts, and removes them again.
+//! The reasons for alerts: each function creates some, waits for their alerts, and removes them
+//! again.
 
 use super::AlertTest;
 use crate::prometheus::install_operator;
@@ -12,8 +13,8 @@ const WORKER: &str = "--selector=app.kubernetes.io/component=worker-chats";
 const OF_SYSTEM: &str = "--selector=app.kubernetes.io/instance=acme";
 
 impl AlertTest {
-    /// After two minutes without a database, reconciliation is late. Meanwhile this blocks the management API of RabbitMQ and
-    /// the metrics of the pods.
+    /// After two minutes without a database, reconciliation is late. Meanwhile this blocks the
+    /// management API of RabbitMQ and the metrics of the pods.
     pub(super) async fn stop_database_and_block_metrics(&mut self) {
         let scale = ["scale", "statefulset/chat-mysql"];
         self.system.kubectl(&[scale[0], scale[1], "--replicas=0"]);
@@ -68,8 +69,8 @@ impl AlertTest {
         ]);
     }
 
-    /// Damages data in a queue, in the index and in the database, limits the open files of a process, and refuses the streams
-    /// that the clients open.
+    /// Damages data in a queue, in the index and in the database, limits the open files of a
+    /// process, and refuses the streams that the clients open.
     pub(super) async fn damage_data_and_allow_no_streams(&mut self) {
         let queues = self
             .system
@@ -104,8 +105,8 @@ impl AlertTest {
         self.system.patch(r#"{"spec": {"api": {"env": null}}}"#);
         queues.take_all(DEAD).await;
         self.set_index_pipeline(&Value::Null).await;
-        // The repair also indexes the refused messages. It fails because it has found differences, although it repairs
-        // them.
+        // The repair also indexes the refused messages. It fails because it has found differences,
+        // although it repairs them.
         let repair = [
             "exec",
             "deployment/acme-worker-messages",
@@ -179,7 +180,8 @@ impl AlertTest {
     /// The API still accepts messages, but they wait in the queue.
     pub(super) async fn lock_table(&mut self) {
         let system = self.system.clone();
-        // The named lock identifies the connection. Reading the process list fails while a statement in it has binary values.
+        // The named lock identifies the connection. Reading the process list fails while a
+        // statement in it has binary values.
         let lock = "DO GET_LOCK('alerts', 0); LOCK TABLES messages WRITE; SELECT SLEEP(900)";
         let lock = tokio::spawn(async move { system.sql(lock) });
         let clients = self.start_clients(6, 2);
@@ -194,8 +196,9 @@ impl AlertTest {
         self.wait_until_no_alert_fires().await;
     }
 
-    /// Uses a wrong password for the account of the migration, adds webhooks that cannot be reached, and kills a worker
-    /// repeatedly. These alerts take longest to clear, so they do it at the same time.
+    /// Uses a wrong password for the account of the migration, adds webhooks that cannot be
+    /// reached, and kills a worker repeatedly. These alerts take longest to clear, so they do it at
+    /// the same time.
     pub(super) async fn fail_migration_and_webhooks_and_restart_worker(&mut self) {
         let system = self.system.clone();
         let url = system.secret_value("chat-mysql", "migrationUrl");
@@ -272,7 +275,8 @@ impl AlertTest {
         self.wait_until_no_alert_fires().await;
     }
 
-    /// Rolls out a version that has an image of the workers, but none of the API, which follows the workers.
+    /// Rolls out a version that has an image of the workers, but none of the API, which follows the
+    /// workers.
     pub(super) async fn block_rollout(&mut self) {
         let (start, end) = VERSION.split_at(VERSION.len() - 1);
         let other = format!("{start}{}", if end == "9" { 8 } else { 9 });
@@ -287,8 +291,8 @@ impl AlertTest {
     }
 }
 
-/// Makes an image of chat-worker on a node that differs only in the version that the program reports. The other version
-/// has the same length, so it can be replaced in the program.
+/// Makes an image of chat-worker on a node that differs only in the version that the program
+/// reports. The other version has the same length, so it can be replaced in the program.
 const OTHER_WORKER: &str = r#"
 image=ghcr.io/chatsystem/chat-worker
 cd "$(mktemp -d)"

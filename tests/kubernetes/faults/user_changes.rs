@@ -1,5 +1,5 @@
-//! Changes that users make to a `ChatSystem` and to its child objects, including mistakes, while clients use the
-//! system all the time.
+//! Changes that users make to a `ChatSystem` and to its child objects, including mistakes, while
+//! clients use the system all the time.
 
 use crate::load_test::{CREATES_PER_EVENT, LoadTest};
 use testkit::kubernetes::{NEXT_VERSION, VERSION};
@@ -64,8 +64,9 @@ impl LoadTest {
         self.system.wait_until_ready().await;
     }
 
-    /// A version is not rolled out until its migration succeeds. Here the migration lacks the permission to
-    /// change tables. After the fix, `upgrade_and_downgrade` rolls out the same version.
+    /// A version is not rolled out until its migration succeeds. Here the migration lacks the
+    /// permission to change tables. After the fix, `upgrade_and_downgrade` rolls out the same
+    /// version.
     pub(super) async fn fail_migration(&self) {
         let from = self.position();
         let right = self.system.secret_value("chat-mysql", "migrationUrl");
@@ -88,7 +89,8 @@ impl LoadTest {
         self.print_progress("a migration failed, and its version was not rolled out");
     }
 
-    /// The old password stays valid until all pods have the new one. The operator notices by itself that it has changed.
+    /// The old password stays valid until all pods have the new one. The operator notices by itself
+    /// that it has changed.
     pub(super) async fn rotate_password(&self) {
         let from = self.position();
         let old = self.system.secret_value("chat-mysql", "password");

@@ -18,8 +18,8 @@ pub(super) enum Violation {
     EditLost,
     /// A message is still live although its chat is deleted.
     LiveInDeletedChat,
-    /// The stored result of a condition does not say whether the message has the text of its edit. Only for messages whose
-    /// edits all have a condition.
+    /// The stored result of a condition does not say whether the message has the text of its edit.
+    /// Only for messages whose edits all have a condition.
     WrongResult,
     /// The planner reports that two messages have the same number.
     Collision,

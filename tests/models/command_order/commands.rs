@@ -93,8 +93,8 @@ pub(super) fn delete_message(number: u8, rev: u8) -> Command {
     })
 }
 
-/// The expected chat and message after all commands, computed without the planner: each field has the value
-/// with the highest rev, and a deleted row has no values.
+/// The expected chat and message after all commands, computed without the planner: each field has
+/// the value with the highest rev, and a deleted row has no values.
 pub(super) fn expected_rows(commands: &[Command]) -> (Row, Row) {
     let (mut chat, mut message) = (Row::default(), Row::default());
     for command in commands {
@@ -159,7 +159,7 @@ fn apply_edit(row: &mut Row, rev: Rev, text: bool, metadata: bool) {
     row.rev = row.rev.max(rev);
 }
 
-// ------------------------------------------------------------------------------------ conversions of values
+// --------------------------------------------------------------------------- conversions of values
 
 fn edited_value(rev: u8) -> u8 {
     10 + rev

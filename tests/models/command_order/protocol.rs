@@ -17,15 +17,18 @@ pub(super) struct Protocol {
     pub(super) crashes: u8,
     /// How many commands a worker may take into one transaction: 1 or 2.
     pub(super) batch: usize,
-    /// A worker keeps the rows that it has read locked until it commits. Missing rows cannot be locked.
+    /// A worker keeps the rows that it has read locked until it commits. Missing rows cannot be
+    /// locked.
     pub(super) locks_rows: bool,
     /// A row with the number or uid of an existing one cannot be inserted.
     pub(super) unique_keys: bool,
-    /// Each field has its own rev; otherwise an edit is applied only if it is newer than the whole row.
+    /// Each field has its own rev; otherwise an edit is applied only if it is newer than the whole
+    /// row.
     pub(super) field_revs: bool,
     /// Writing an alias merges the stub under that number into the row that the alias resolves to.
     pub(super) aliases_merge: bool,
-    /// The result of a condition is stored and stays; otherwise each delivery checks the condition again.
+    /// The result of a condition is stored and stays; otherwise each delivery checks the condition
+    /// again.
     pub(super) results_stay: bool,
     /// The purge runs until it finds no live message; otherwise it runs once.
     pub(super) purge_repeats: bool,
@@ -58,7 +61,8 @@ pub(super) struct Model {
     /// The expected rows of the chat and of the message when all work is done.
     pub(super) chat: Row,
     pub(super) message: Row,
-    /// What a worker reads for each batch: while it assumes that messages are new, and otherwise, if that differs.
+    /// What a worker reads for each batch: while it assumes that messages are new, and otherwise,
+    /// if that differs.
     keys: FxHashMap<Batch, Vec<Keys>>,
     /// The planner's results so far, cached because planning is the slow part.
     pub(super) plans: RefCell<FxHashMap<(Batch, Rows), Writes>>,
@@ -239,8 +243,8 @@ impl Model {
 }
 
 impl Protocol {
-    /// Calls the library's planner. If a rule is switched off, first removes the commands, or the changes in stubs,
-    /// that a protocol without this rule would ignore.
+    /// Calls the library's planner. If a rule is switched off, first removes the commands, or the
+    /// changes in stubs, that a protocol without this rule would ignore.
     pub(super) fn plan(self, mut commands: Vec<Command>, mut seen: Rows) -> Writes {
         if !self.field_revs {
             commands.retain(|command| !overtaken(command, &seen));

@@ -1,4 +1,5 @@
-//! Compact forms of rows and plans for the model, and their conversion from and to the library's types.
+//! Compact forms of rows and plans for the model, and their conversion from and to the library's
+//! types.
 
 use super::commands;
 use model::rows::{ChatRow, CommandOutcome, CountKey, ExistingRows, Keys, MessageRow, Plan};
@@ -106,8 +107,8 @@ impl Rows {
         }
     }
 
-    /// The rows after a transaction, and whether it conflicts: it inserts a row that already exists, or a second row
-    /// with the uid of the message.
+    /// The rows after a transaction, and whether it conflicts: it inserts a row that already
+    /// exists, or a second row with the uid of the message.
     pub(super) fn written(&self, writes: &Writes) -> (Self, bool) {
         let mut rows = *self;
         let (inserted, updated) = (&writes.inserted, &writes.updated);
@@ -199,7 +200,7 @@ impl Writes {
     }
 }
 
-// --------------------------------------------------------------------------------------------- conversions
+// ------------------------------------------------------------------------------------- conversions
 
 pub(super) fn index(number: Number) -> usize {
     to_u8(number).into()

@@ -13,7 +13,8 @@ pub(super) struct Protocol {
     pub(super) stops: u8,
     /// No number is allocated from a record with another fencing token.
     pub(super) fence: bool,
-    /// A promotion changes the fencing token, like a restart does: the token includes `master_replid`.
+    /// A promotion changes the fencing token, like a restart does: the token includes
+    /// `master_replid`.
     pub(super) promotion_changes_token: bool,
     /// A block is installed only under the fencing token for which it was reserved.
     pub(super) token_check: bool,
@@ -152,8 +153,8 @@ impl Protocol {
         }
     }
 
-    /// Installs the block in any running Redis process, or loses it because the API process that holds it
-    /// dies.
+    /// Installs the block in any running Redis process, or loses it because the API process that
+    /// holds it dies.
     pub(super) fn install(self, state: &State, block: Block, steps: &mut Vec<(Action, State)>) {
         for process in 0..state.processes.len() {
             let mut after = state.clone();
@@ -171,8 +172,8 @@ impl Protocol {
         }
     }
 
-    /// Stops a process cleanly and starts it again: no reservation is in flight, and it gives back the rest
-    /// of its block.
+    /// Stops a process cleanly and starts it again: no reservation is in flight, and it gives back
+    /// the rest of its block.
     fn stop(self, state: &State, process: usize, steps: &mut Vec<(Action, State)>) {
         let RedisProcess {
             fencing_token,

@@ -1,4 +1,5 @@
-//! The state of the model: the records, the blocks that are not installed yet, and the numbers that were given.
+//! The state of the model: the records, the blocks that are not installed yet, and the numbers that
+//! were given.
 
 /// Numbers in a block.
 pub(super) const BLOCK_SIZE: u8 = 2;
@@ -33,8 +34,8 @@ pub(super) struct RedisProcess {
     pub(super) fencing_token: u8,
     pub(super) record: Option<Record>,
     pub(super) leased: bool,
-    /// Every record that this process or its predecessors ever had, sorted. A snapshot or a replica may restore any
-    /// of them.
+    /// Every record that this process or its predecessors ever had, sorted. A snapshot or a replica
+    /// may restore any of them.
     pub(super) past_records: Vec<Record>,
 }
 
@@ -98,7 +99,8 @@ pub(super) enum Action {
 pub(super) enum Violation {
     /// A number was given twice.
     Duplicate,
-    /// A number was given after a higher one, although there was never more than one process at a time.
+    /// A number was given after a higher one, although there was never more than one process at a
+    /// time.
     NotRising,
     /// A number was left out although nothing failed.
     Gap,

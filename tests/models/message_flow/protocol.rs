@@ -18,7 +18,8 @@ pub(super) struct Protocol {
     pub(super) numbers: Numbers,
     /// A claim is settled only if it still has the number that was confirmed.
     pub(super) settles_by_number: bool,
-    /// A create whose number is taken is acknowledged as "exists", even if another message has the number.
+    /// A create whose number is taken is acknowledged as "exists", even if another message has the
+    /// number.
     pub(super) acks_taken_numbers: bool,
     pub(super) counts: Counts,
     /// A redelivered message is indexed again.
@@ -61,8 +62,8 @@ pub(super) const CORRECT: Protocol = Protocol {
     aliases: true,
 };
 
-/// An earlier design: no confirms, numbers from INCR, creates skipped when their number exists, and counts in
-/// Redis.
+/// An earlier design: no confirms, numbers from INCR, creates skipped when their number exists, and
+/// counts in Redis.
 pub(super) const EARLIER_DESIGN: Protocol = Protocol {
     awaits_confirm: false,
     uid_from_key: false,
@@ -142,8 +143,8 @@ impl Protocol {
         match violation {
             NumberShared => state.number_shared,
             SilentAck => state.silent_ack,
-            // With the ledger the count is exact in every snapshot, with a Redis counter only once all work
-            // is done.
+            // With the ledger the count is exact in every snapshot, with a Redis counter only once
+            // all work is done.
             CountDrift => {
                 let exact_now = state.at_rest() || self.counts == Counts::Ledger;
                 exact_now && state.counted != state.row_count()

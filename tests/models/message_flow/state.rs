@@ -7,8 +7,8 @@ pub(super) const MAX_FAULTS: u8 = 3;
 /// Numbers 1 to 4, one for each attempt and one for the other client.
 pub(super) const NUMBERS: usize = 5;
 
-/// Identifies a message: requests with the same uid mean the same message. The client with the key has uid 1,
-/// or 1 to 3 if every attempt gets a new uid.
+/// Identifies a message: requests with the same uid mean the same message. The client with the key
+/// has uid 1, or 1 to 3 if every attempt gets a new uid.
 pub(super) type Uid = u8;
 
 pub(super) const OTHER: Uid = 9;
@@ -22,7 +22,8 @@ pub(super) struct State {
     pub(super) other_answered: Option<u8>,
     /// The claim of the idempotency key in Redis.
     pub(super) claim: Option<Claim>,
-    /// Bit n: a process may still settle the claim, because its command with the number n was confirmed.
+    /// Bit n: a process may still settle the claim, because its command with the number n was
+    /// confirmed.
     pub(super) settling: u8,
     pub(super) next_number: u8,
     /// By number: the uid it was given to, or 0.

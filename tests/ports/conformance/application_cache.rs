@@ -173,7 +173,8 @@ pub(crate) async fn a_new_quota_applies_to_the_next_request_in_every_process(
     assert!(matches!(send().await, Error::QuotaExceeded { .. }));
 }
 
-/// A `find` that reads the store before a change and returns after it must not leave old data in the cache.
+/// A `find` that reads the store before a change and returns after it must not leave old data in
+/// the cache.
 pub(crate) async fn a_read_that_began_before_a_change_is_not_cached_after_it(
     store: Store,
     wrap: Wrap,
@@ -211,7 +212,8 @@ pub(crate) async fn a_change_whose_caller_disconnected_is_seen(store: Store, wra
     eventually("the key is revoked", is_seen).await;
 }
 
-/// `save` saves the current data of the cache, and `restore` restarts the cache with the saved data.
+/// `save` saves the current data of the cache, and `restore` restarts the cache with the saved
+/// data.
 pub(crate) async fn an_older_copy_of_the_cache_restores_no_revoked_key(
     store: Store,
     wrap: Wrap,

@@ -1,4 +1,5 @@
-//! Conformance tests for every implementation of `Applications` and `ApplicationRecords`, one function per promise.
+//! Conformance tests for every implementation of `Applications` and `ApplicationRecords`, one
+//! function per promise.
 
 use super::fixture::{NOW, Store, Tenant, new_application, new_key, retry};
 use futures::future::join_all;

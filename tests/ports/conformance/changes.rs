@@ -1,5 +1,5 @@
-//! Conformance tests for every implementation of `ChangeLog`, and for `Writer`, which writes the log. One function per
-//! promise.
+//! Conformance tests for every implementation of `ChangeLog`, and for `Writer`, which writes the
+//! log. One function per promise.
 
 use super::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, delete_message, edit_message,

@@ -1,7 +1,8 @@
-//! Fixtures for the store's conformance tests: new applications, and helpers that write and read their rows.
+//! Fixtures for the store's conformance tests: new applications, and helpers that write and read
+//! their rows.
 //!
-//! Every test creates its own applications and looks only at their rows, so the tests also pass on a store that
-//! is in use. Commands are executed through `persist::store`, as in a worker.
+//! Every test creates its own applications and looks only at their rows, so the tests also pass on
+//! a store that is in use. Commands are executed through `persist::store`, as in a worker.
 
 use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditMessage, Queue,

@@ -1,7 +1,8 @@
-//! Conformance tests for the ledger of gaps in `Upkeep`, and for the gap pass (`ops::gaps`) on top of
-//! it, one function per promise.
+//! Conformance tests for the ledger of gaps in `Upkeep`, and for the gap pass (`ops::gaps`) on top
+//! of it, one function per promise.
 //!
-//! The pass only needs `Numbers::last_assigned` and `Subscriber::was_idle_since`, which two small fakes provide.
+//! The pass only needs `Numbers::last_assigned` and `Subscriber::was_idle_since`, which two small
+//! fakes provide.
 
 use super::fixture::{
     NOW, Store, Tenant, create_message, edit_message, expect_live, number, retry,
@@ -88,8 +89,8 @@ async fn explain(store: &Store, scope: Scope, gaps: &[Gap], through: u64) {
     retry(|| store.upkeep.explain(&explanations)).await;
 }
 
-/// Runs one pass at `now`. The last number given in the scope is `given`, and the queues were last at rest
-/// at `at_rest`.
+/// Runs one pass at `now`. The last number given in the scope is `given`, and the queues were last
+/// at rest at `at_rest`.
 async fn run_pass_at(store: &Store, scope: Scope, given: u64, at_rest: Millis, now: Millis) {
     let numbers = FakeNumbers([(scope, given)].into());
     let queues = FakeSubscriber(at_rest);
@@ -129,7 +130,7 @@ async fn gaps_of(tenant: &Tenant, chat: u64) -> Vec<(u64, u64, GapCause)> {
         .collect()
 }
 
-// ------------------------------------------------------------------------------------------- the ledger
+// -------------------------------------------------------------------------------------- the ledger
 
 pub(crate) async fn a_scope_is_unexplained_until_it_is_explained_to_its_end(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
@@ -390,7 +391,7 @@ pub(crate) async fn a_chat_in_a_gap_has_no_lists(store: Store) {
     assert_eq!(gaps.expect("gaps"), Lookup::NeverStored(Voided));
 }
 
-// ---------------------------------------------------------------------------------------------- the pass
+// ---------------------------------------------------------------------------------------- the pass
 
 pub(crate) async fn numbers_are_explained_only_after_the_grace_period_and_empty_queues(
     store: Store,

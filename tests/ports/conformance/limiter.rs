@@ -19,7 +19,8 @@ fn after(now: Millis, wait_ms: u64) -> Millis {
     now.plus(i64::try_from(wait_ms).expect("a short wait"))
 }
 
-/// Sends requests until one is refused. Returns how many were allowed, and the verdict on the last one.
+/// Sends requests until one is refused. Returns how many were allowed, and the verdict on the last
+/// one.
 async fn exhaust(limiter: &dyn Limiter, bucket: &str, now: Millis) -> (u64, Verdict) {
     let mut allowed = 0;
     loop {

@@ -1,7 +1,7 @@
 //! Conformance tests for every implementation of `Numbers`, one function per promise.
 //!
-//! Each test takes `open`, which opens the numbers of another process on the same store. If processes share
-//! their numbers, `open` may return the same instance every time.
+//! Each test takes `open`, which opens the numbers of another process on the same store. If
+//! processes share their numbers, `open` may return the same instance every time.
 
 use super::fixture::{NOW, TIMEOUT, new_uid, number};
 use futures::future::join_all;
@@ -50,7 +50,8 @@ async fn last_assigned(numbers: &dyn Numbers, scope: Scope) -> u64 {
     numbers.last_assigned(scope).await.expect("last_assigned")
 }
 
-/// The same claim, made so much later by the caller's clock that the first one is no longer in flight.
+/// The same claim, made so much later by the caller's clock that the first one is no longer in
+/// flight.
 fn much_later(claim: IdempotencyClaim) -> IdempotencyClaim {
     let later = i64::try_from(TIMEOUT.as_millis()).expect("a minute fits");
     IdempotencyClaim {
@@ -59,8 +60,8 @@ fn much_later(claim: IdempotencyClaim) -> IdempotencyClaim {
     }
 }
 
-/// Repeats `take` with this claim until the answer is no longer `InFlight`. This works whether the adapter
-/// uses the caller's clock or one of its own.
+/// Repeats `take` with this claim until the answer is no longer `InFlight`. This works whether the
+/// adapter uses the caller's clock or one of its own.
 async fn take_once_not_in_flight(
     numbers: &dyn Numbers,
     scope: Scope,
@@ -80,7 +81,7 @@ async fn take_once_not_in_flight(
     }
 }
 
-// --------------------------------------------------------------------------------------------- numbers
+// ----------------------------------------------------------------------------------------- numbers
 
 pub(crate) async fn numbers_start_at_one_and_have_no_gaps(open: Open) {
     let numbers = open();
@@ -101,8 +102,8 @@ pub(crate) async fn concurrent_callers_get_unique_and_rising_numbers(open: Open)
         tokio::spawn(async move {
             let mut taken = Vec::new();
             for _ in 0..EACH {
-                // Every number returned to any task before this request starts must be lower than this
-                // request's number.
+                // Every number returned to any task before this request starts must be lower than
+                // this request's number.
                 let before = highest.load(Ordering::SeqCst);
                 let number = take(&*numbers, scope).await;
                 assert!(number > before, "{number} after {before}");
@@ -167,7 +168,7 @@ pub(crate) async fn the_last_number_given_is_known(open: Open) {
     }
 }
 
-// ------------------------------------------------------------------------------------------- existence
+// --------------------------------------------------------------------------------------- existence
 
 pub(crate) async fn a_chat_gives_numbers_only_after_it_is_marked_as_live(open: Open) {
     let numbers = open();
@@ -230,7 +231,7 @@ pub(crate) async fn during_a_deletion_a_chat_counts_as_live_for_one_second(open:
     }
 }
 
-// ---------------------------------------------------------------------------------------------- claims
+// ------------------------------------------------------------------------------------------ claims
 
 pub(crate) async fn a_claim_is_in_flight_then_unsettled_then_replayed(open: Open) {
     let numbers = open();
@@ -326,7 +327,8 @@ pub(crate) async fn a_released_claim_gets_its_number_again_immediately(open: Ope
             "{concurrent:?}"
         );
     }
-    // The first request was confirmed, but was too slow to settle the claim before another one took it over.
+    // The first request was confirmed, but was too slow to settle the claim before another one took
+    // it over.
     numbers.settle(scope, claim.uid, number(1));
     let replay = take_once_not_in_flight(&*numbers, scope, claim).await;
     assert_eq!(replay, NumberGrant::Replay(number(1)));
@@ -345,7 +347,8 @@ pub(crate) async fn closing_waits_until_claims_are_settled(open: Open) {
     assert_eq!(replay, NumberGrant::Replay(number(1)));
 }
 
-/// As if the claim had been lost after its request took number 2, and a repetition had then taken number 1.
+/// As if the claim had been lost after its request took number 2, and a repetition had then taken
+/// number 1.
 pub(crate) async fn a_publish_under_another_number_does_not_settle_a_claim(open: Open) {
     let numbers = open();
     let (scope, claim) = (Scope::Chats(new_app()), new_claim());
@@ -370,7 +373,7 @@ pub(crate) async fn settling_an_unknown_claim_changes_nothing(open: Open) {
     assert_eq!(taken, NumberGrant::Given(number(1)));
 }
 
-// -------------------------------------------------------------------------------------------- restarts
+// ---------------------------------------------------------------------------------------- restarts
 
 pub(crate) async fn a_killed_process_leaves_gaps_but_no_number_is_given_twice(open: Open) {
     let scope = Scope::Chats(new_app());

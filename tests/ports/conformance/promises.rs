@@ -1,5 +1,5 @@
-//! The lists of all conformance tests. Each macro calls the macro `$each` with the names of a port's tests,
-//! so that every adapter runs the same list.
+//! The lists of all conformance tests. Each macro calls the macro `$each` with the names of a
+//! port's tests, so that every adapter runs the same list.
 
 /// Tests for all ports of a store: calls `each!(port: promise, ..);` once per port.
 #[macro_export]

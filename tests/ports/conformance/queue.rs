@@ -1,9 +1,9 @@
 //! Conformance tests for every `Publisher` with its `Subscriber`, one function per promise.
 //!
-//! A queue may confirm a command as soon as the command is safe in the queue, or only once its effect is
-//! committed. After a nack it may redeliver the command, or return an error to the publisher. Either way no
-//! command is lost silently. Because a confirm may have to wait for the acknowledgement, the tests publish
-//! in separate tasks.
+//! A queue may confirm a command as soon as the command is safe in the queue, or only once its
+//! effect is committed. After a nack it may redeliver the command, or return an error to the
+//! publisher. Either way no command is lost silently. Because a confirm may have to wait for the
+//! acknowledgement, the tests publish in separate tasks.
 
 use super::fixture::{create_chat, create_message, eventually, number};
 use futures::FutureExt;
@@ -189,8 +189,8 @@ pub(crate) async fn a_dead_letter_is_not_redelivered(queue: QueuePorts) {
             .dead_letter(reason, "for a test".into())
             .await
             .expect("dead_letter");
-        // Either the command was confirmed earlier, or the publisher gets a definite error, but never
-        // `OutcomeUnknown`.
+        // Either the command was confirmed earlier, or the publisher gets a definite error, but
+        // never `OutcomeUnknown`.
         let result = publish_result(published).await;
         assert!(
             !matches!(result, Err(Error::OutcomeUnknown { .. })),

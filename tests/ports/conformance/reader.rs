@@ -1,4 +1,5 @@
-//! Conformance tests for every implementation of `Reader` and `GlobalReader`, one function per promise.
+//! Conformance tests for every implementation of `Reader` and `GlobalReader`, one function per
+//! promise.
 
 mod global_reader;
 mod windows;
@@ -223,8 +224,8 @@ pub(crate) async fn a_read_after_an_aborted_read_sees_the_latest_commit(store: S
         reading.abort();
         let _ = reading.await;
         tenant.create_messages(1, [n]).await;
-        // More reads at once than SQLite has read connections, so that the connection of the aborted read
-        // is used too.
+        // More reads at once than SQLite has read connections, so that the connection of the
+        // aborted read is used too.
         let pages = (0..6).map(|_| page(&tenant, 1, Window::After(0), 100));
         for page in join_all(pages).await {
             assert_eq!(page.complete_through, n, "the read sees an old snapshot");

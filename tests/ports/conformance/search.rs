@@ -1,7 +1,7 @@
 //! Conformance tests for every implementation of `Search`, one function per promise.
 //!
-//! Each test creates its own applications, so others may use the index at the same time. Results are polled,
-//! because an engine may show a write only after a delay.
+//! Each test creates its own applications, so others may use the index at the same time. Results
+//! are polled, because an engine may show a write only after a delay.
 
 mod contents;
 mod matching;

@@ -19,8 +19,8 @@ async fn audit(store: &Store, after: Option<CountKey>, limit: u32) -> Audit {
     store.upkeep.audit(after, limit).await.expect("audit")
 }
 
-/// Runs a complete audit. Returns the wrong counts of this tenant, and how many counts of all applications were
-/// checked.
+/// Runs a complete audit. Returns the wrong counts of this tenant, and how many counts of all
+/// applications were checked.
 async fn drifts(tenant: &Tenant) -> (Vec<Drift>, u64) {
     let (mut drifts, mut checked, mut after) = (Vec::new(), 0, None);
     loop {
@@ -176,7 +176,8 @@ pub(crate) async fn many_counts_are_folded_in_one_transaction(store: Store) {
     store.fold_in_one_transaction().await;
     expect(|chat| chat).await;
 
-    // Two ledger rows for each count: a third of the counts rise, a third fall to 0, and a third fall by 1.
+    // Two ledger rows for each count: a third of the counts rise, a third fall to 0, and a third
+    // fall by 1.
     let both: Vec<_> = (1..=CHATS)
         .flat_map(|chat| match chat % 3 {
             0 => vec![entry(chat, 1), entry(chat, 1)],

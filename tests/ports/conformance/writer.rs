@@ -1,7 +1,7 @@
 //! Conformance tests for every implementation of `Writer`, one function per promise.
 //!
-//! `persist::plan` decides how commands change rows, and has its own tests. These tests check that a store
-//! reads, locks, writes and commits as that function needs it.
+//! `persist::plan` decides how commands change rows, and has its own tests. These tests check that
+//! a store reads, locks, writes and commits as that function needs it.
 
 mod transactions;
 
@@ -278,8 +278,8 @@ pub(crate) async fn a_second_number_for_a_uid_becomes_an_alias_and_its_stub_is_a
     assert_eq!(outcomes, [CommandOutcome::Same]);
 }
 
-/// After a restore, a chat whose first create is still queued can be created again with another number. Clients may know
-/// both numbers.
+/// After a restore, a chat whose first create is still queued can be created again with another
+/// number. Clients may know both numbers.
 pub(crate) async fn a_chat_created_with_two_numbers_is_stored_under_both(store: Store) {
     let tenant = Tenant::new(&store).await;
     let first = create_chat(tenant.chat(1));

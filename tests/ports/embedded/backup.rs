@@ -71,7 +71,8 @@ async fn a_restored_copy_assigns_no_number_that_the_original_assigned_later() {
         let jumps = restored.jumps(scope, 0, lo).await.unwrap();
         assert!(jumps.contains(&high), "{scope:?}: the jump is recorded");
     }
-    // The skipped numbers are explained as gaps. Opening the copy a second time does not skip numbers again.
+    // The skipped numbers are explained as gaps. Opening the copy a second time does not skip
+    // numbers again.
     let explained = gaps::explain_all_at_start(&restored, Millis::new(0))
         .await
         .unwrap();

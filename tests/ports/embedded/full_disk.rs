@@ -1,5 +1,5 @@
-//! A full disk: a batch that does not fit is refused as a whole, stored rows stay readable, and writing works
-//! again without a restart once there is room.
+//! A full disk: a batch that does not fit is refused as a whole, stored rows stay readable, and
+//! writing works again without a restart once there is room.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

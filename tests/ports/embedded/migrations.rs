@@ -1,5 +1,5 @@
-//! The schema: it is the same in every dialect, SQLite is migrated when it is opened, and a newer schema is
-//! refused.
+//! The schema: it is the same in every dialect, SQLite is migrated when it is opened, and a newer
+//! schema is refused.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

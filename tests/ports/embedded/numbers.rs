@@ -1,4 +1,5 @@
-//! Conformance tests of `MemoryNumbers` with blocks of several sizes, and of `SqlNumbers`, both on SQLite.
+//! Conformance tests of `MemoryNumbers` with blocks of several sizes, and of `SqlNumbers`, both on
+//! SQLite.
 
 use crate::conformance;
 use adapters::memory::numbers::MemoryNumbers;

@@ -1,4 +1,5 @@
-//! Conformance tests of `MemorySearch` and `TantivyIndex`, and tests of the files of `TantivyIndex`.
+//! Conformance tests of `MemorySearch` and `TantivyIndex`, and tests of the files of
+//! `TantivyIndex`.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

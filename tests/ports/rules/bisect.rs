@@ -1,5 +1,5 @@
-//! `persist::store` bisects a batch to find refused commands, retries after conflicts, and resolves commits
-//! whose outcome is unknown.
+//! `persist::store` bisects a batch to find refused commands, retries after conflicts, and resolves
+//! commits whose outcome is unknown.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -78,7 +78,8 @@ prop_assert!(is_done(result, CommandOutcome::New), "{place}: {result:?}")
         prop_assert_eq!(rows.messages().len(), 1_000 - refused.len());
         prop_assert_eq!(index.len(), 1_000 - refused.len());
         prop_assert!(rows.counts_are_exact());
-        // Bisecting 1,000 commands takes ten levels, each with at most two transactions per refused command.
+        // Bisecting 1,000 commands takes ten levels, each with at most two transactions per refused
+        // command.
         let max_transactions = 1 + 2 * 10 * refused.len();
         prop_assert!(rows.transactions() <= max_transactions, "{}", rows.transactions());
     }

@@ -1,5 +1,5 @@
-//! A `Writer` in memory, for tests of `ops::persist` without a database. It panics if a plan does not fit the
-//! rows, and can simulate failures.
+//! A `Writer` in memory, for tests of `ops::persist` without a database. It panics if a plan does
+//! not fit the rows, and can simulate failures.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

@@ -1,5 +1,5 @@
-//! The rows that `persist::plan` produces do not depend on the order of the commands, on repetitions, or on
-//! how the commands are divided into batches.
+//! The rows that `persist::plan` produces do not depend on the order of the commands, on
+//! repetitions, or on how the commands are divided into batches.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -164,7 +164,8 @@ fn with_condition(mut command: Command, condition: Option<IfMatch>) -> Command {
     command
 }
 
-/// Gives most of the edits and deletes a condition. Many of them are for the state after the create.
+/// Gives most of the edits and deletes a condition. Many of them are for the state after the
+/// create.
 fn with_conditions(commands: Vec<Command>) -> impl Strategy<Value = Vec<Command>> {
     let rev = || prop_oneof![Just(0), 1..=MAX_REV];
     let states = prop::collection::vec((rev(), rev()), 1..4);
@@ -442,8 +443,8 @@ fn chats(rows: &MemoryRows) -> BTreeMap<ChatKey, ChatRow> {
     chats
 }
 
-/// The message row without the times of a stub, as in `chats`, and without `stored_at`, which comes from the
-/// worker's clock.
+/// The message row without the times of a stub, as in `chats`, and without `stored_at`, which comes
+/// from the worker's clock.
 fn without_times(mut row: MessageRow) -> MessageRow {
     row.stored_at = at(0);
     if row.uid.is_none() {
@@ -463,8 +464,8 @@ fn messages(rows: &MemoryRows) -> BTreeMap<MessageKey, MessageRow> {
         .collect()
 }
 
-/// Each message with every number that resolves to it. The order of the commands decides which of its numbers
-/// holds the row, but must not affect the content.
+/// Each message with every number that resolves to it. The order of the commands decides which of
+/// its numbers holds the row, but must not affect the content.
 fn messages_with_their_numbers(rows: &MemoryRows) -> Vec<(MessageRow, BTreeSet<MessageKey>)> {
     let (aliases, rows): (Vec<_>, Vec<_>) = messages(rows)
         .into_values()

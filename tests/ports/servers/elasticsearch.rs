@@ -14,7 +14,8 @@ use index::TestIndex;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often writers check whether a new index is being built. Short, so that tests do not wait long.
+/// How often writers check whether a new index is being built. Short, so that tests do not wait
+/// long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 macro_rules! promises {

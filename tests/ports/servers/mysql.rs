@@ -1,4 +1,5 @@
-//! The store on MySQL and MariaDB: conformance tests, and tests of accounts, TLS, migrations and faults.
+//! The store on MySQL and MariaDB: conformance tests, and tests of accounts, TLS, migrations and
+//! faults.
 
 /// Runs each test on both servers. A test takes the name of the variable with the server's address.
 macro_rules! on_both {

@@ -1,5 +1,5 @@
-//! Conformance tests of `RabbitQueue`, each in a virtual host of its own, and tests of what happens when
-//! RabbitMQ fails.
+//! Conformance tests of `RabbitQueue`, each in a virtual host of its own, and tests of what happens
+//! when RabbitMQ fails.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

@@ -1,5 +1,5 @@
-//! Conformance tests of `Numbers`, `Limiter` and `Applications` on Redis, and tests of what happens when Redis
-//! fails.
+//! Conformance tests of `Numbers`, `Limiter` and `Applications` on Redis, and tests of what happens
+//! when Redis fails.
 
 mod applications;
 mod faults;
@@ -14,7 +14,8 @@ use adapters::redis::RedisServer;
 use model::endpoint::{Endpoint, Trust};
 use testkit::servers;
 
-/// The shared server, with a key prefix that only one test uses. Dropping this deletes the keys with this prefix.
+/// The shared server, with a key prefix that only one test uses. Dropping this deletes the keys
+/// with this prefix.
 struct Shared {
     url: String,
     prefix: String,

@@ -19,8 +19,8 @@ const TEXTS: [&str; 12] = [
     "<em>not a match</em> &amp;",
 ];
 
-/// Creates chats and messages that use every optional field, and deletes some of them so that numbers are
-/// missing.
+/// Creates chats and messages that use every optional field, and deletes some of them so that
+/// numbers are missing.
 fn fill(server: &Server) -> Chatctl {
     let chatctl = server.application("original");
     chatctl.run_ok(&["chat", "create", "--name", "deleted"]);
@@ -148,7 +148,8 @@ async fn an_imported_export_equals_the_original() {
     let again = copy.run_ok(&["export", "-"]);
     assert_eq!(renumbered(lines(&again)), renumbered(lines(&exported)));
 
-    // In the copy, only messages with replies are missing. They are missing in its copy too, so that has the same text.
+    // In the copy, only messages with replies are missing. They are missing in its copy too, so
+    // that has the same text.
     let third = server.application("copy of the copy");
     third.run_ok(&["import", &server.write("copy.jsonl", &again)]);
     assert_eq!(third.run_ok(&["export"]), again);

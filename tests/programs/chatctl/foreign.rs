@@ -1,5 +1,5 @@
-//! Tests that conversations from Slack and Mattermost are imported completely. The samples are small exports in the
-//! format of each system.
+//! Tests that conversations from Slack and Mattermost are imported completely. The samples are
+//! small exports in the format of each system.
 
 use crate::chatctl::runner::{Chatctl, Server};
 use serde_json::{Value, json};

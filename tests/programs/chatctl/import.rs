@@ -47,8 +47,8 @@ fn assert_everything_once(chatctl: &Chatctl) {
     assert_eq!(exported, expected);
 }
 
-/// Starts an import, and kills the server while it is in progress. The arguments must allow only a few requests at a time:
-/// otherwise the import may end before this has looked twice.
+/// Starts an import, and kills the server while it is in progress. The arguments must allow only a
+/// few requests at a time: otherwise the import may end before this has looked twice.
 async fn interrupted_import(server: &mut Server, chatctl: &Chatctl, arguments: &[&str]) -> Child {
     let client = Client::new(&server.program.addresses).await;
     let application = chatctl.token.as_deref().unwrap();

@@ -24,7 +24,8 @@ pub(super) async fn health_endpoints_report_ready(client: &Client) {
     }
 }
 
-/// Lists across applications contain every object exactly once, with the application that it belongs to.
+/// Lists across applications contain every object exactly once, with the application that it
+/// belongs to.
 pub(super) async fn lists_across_applications_contain_everything_once(client: &Client) {
     let mut mine = Vec::new();
     for content in ["one", "two"] {

@@ -1,4 +1,5 @@
-//! The requests of the systems that this one replaces, written as their users send them. docs/api.md promises each of them.
+//! The requests of the systems that this one replaces, written as their users send them.
+//! docs/api.md promises each of them.
 
 use super::TIMEOUT;
 use serde_json::Value;
@@ -8,7 +9,8 @@ use testkit::eventually::eventually;
 use testkit::process::run;
 use testkit::skip::require_programs;
 
-/// The arguments of curl, the status of the response, and a part of its JSON. `$TOKEN` is that of the last application.
+/// The arguments of curl, the status of the response, and a part of its JSON. `$TOKEN` is that of
+/// the last application.
 #[rustfmt::skip]
 const REQUESTS: &[(&str, u16, &str)] = &[
     // Multipart forms.

@@ -79,7 +79,8 @@ fn kubeconfig() -> String {
     std::env::var("CONTROL_PLANE_KUBECONFIG").expect("`make monitoring` starts a control plane")
 }
 
-/// Runs kubectl in the namespace of the `ChatSystem`. Returns what it printed, or its error message.
+/// Runs kubectl in the namespace of the `ChatSystem`. Returns what it printed, or its error
+/// message.
 fn kubectl(kubeconfig: &str, arguments: &[&str]) -> Result<String, String> {
     let mut command = Command::new("kubectl");
     command

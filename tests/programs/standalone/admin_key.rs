@@ -1,4 +1,5 @@
-//! The admin key that the program keeps in its data directory if it needs one and its settings have none.
+//! The admin key that the program keeps in its data directory if it needs one and its settings have
+//! none.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;

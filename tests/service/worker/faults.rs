@@ -1,5 +1,5 @@
-//! Failing backends: callers get the correct error, no command is executed partially, and the worker recovers
-//! without a restart.
+//! Failing backends: callers get the correct error, no command is executed partially, and the
+//! worker recovers without a restart.
 
 use crate::system::TIMEOUT;
 use crate::worker::system::{System, is_outcome_unknown};
@@ -14,7 +14,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use testkit::eventually::eventually;
 
-/// A writer that can be unavailable, panics on the message "panic" and refuses the message "refuse".
+/// A writer that can be unavailable, panics on the message "panic" and refuses the message
+/// "refuse".
 struct FaultyWriter {
     writer: Arc<dyn Writer>,
     unavailable: Arc<AtomicBool>,
@@ -168,7 +169,8 @@ async fn an_unavailable_store_is_reported_and_used_again_once_it_recovers() {
     let chat = system.create_chat().await;
     chat.send("before").await.unwrap();
     unavailable.store(true, Ordering::Relaxed);
-    // However long the outage lasts, the back-off of the worker never turns this error into `OutcomeUnknown`.
+    // However long the outage lasts, the back-off of the worker never turns this error into
+    // `OutcomeUnknown`.
     for _ in 0..9 {
         let error = chat
             .send_with_key("meanwhile", Some("key"))

@@ -1,8 +1,8 @@
-//! Restarts: a clean stop leaves no unfinished work. After a kill, unused numbers are explained as gaps and
-//! unfinished work is completed.
+//! Restarts: a clean stop leaves no unfinished work. After a kill, unused numbers are explained as
+//! gaps and unfinished work is completed.
 //!
-//! A kill is simulated by dropping the tokio runtime: none of its tasks continues, and everything in memory
-//! is lost.
+//! A kill is simulated by dropping the tokio runtime: none of its tasks continues, and everything
+//! in memory is lost.
 
 use crate::system::TIMEOUT;
 use crate::worker::system::{Chat, System};

@@ -1,4 +1,5 @@
-//! A complete system in one process and one directory: `Ops`, store, queue, index and worker, without HTTP.
+//! A complete system in one process and one directory: `Ops`, store, queue, index and worker,
+//! without HTTP.
 
 use crate::system::TIMEOUT;
 use adapters::{Embedded, EmbeddedSettings, open_embedded};

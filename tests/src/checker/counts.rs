@@ -1,4 +1,5 @@
-//! Checks counts (I6): exact at the end, and during the run within the bounds that the history allows.
+//! Checks counts (I6): exact at the end, and during the run within the bounds that the history
+//! allows.
 
 use super::{Anomalies, Expectations, Guarantee, Invocation, OperationResult, ScopeRun};
 
@@ -84,7 +85,8 @@ impl Bounds {
         bounds
     }
 
-    /// The lowest and highest correct result of a count that was invoked and completed at these times.
+    /// The lowest and highest correct result of a count that was invoked and completed at these
+    /// times.
     fn during(&self, invoked_at: u64, completed_at: u64) -> (u64, u64) {
         let count_before =
             |times: &[u64], end: u64| times.partition_point(|time| *time < end) as u64;

@@ -1,4 +1,5 @@
-//! Groups requests that belong together: all attempts of a create, and all edits and deletes of one message.
+//! Groups requests that belong together: all attempts of a create, and all edits and deletes of one
+//! message.
 
 use super::{Invocation, Operation, OperationResult};
 use std::collections::{BTreeMap, HashMap};
@@ -82,7 +83,8 @@ pub(super) struct Changes<'a> {
 }
 
 impl<'a> Changes<'a> {
-    /// Groups by id, because a message can be edited and deleted through two numbers, one of them an alias.
+    /// Groups by id, because a message can be edited and deleted through two numbers, one of them
+    /// an alias.
     pub(super) fn by_id(
         operations: &[&'a Operation],
         ids: &BTreeMap<u64, &'a str>,

@@ -16,11 +16,11 @@ pub struct ScopeState {
     /// `messages_count` or `chats_count`.
     pub count: u64,
     pub gaps: Vec<Gap>,
-    /// The result of a GET of every accepted number, and of every number below the highest that is missing in
-    /// the list.
+    /// The result of a GET of every accepted number, and of every number below the highest that is
+    /// missing in the list.
     pub resolutions: BTreeMap<u64, Resolution>,
-    /// The numbers of all hits when searching for the words of the rows. `None`: the scope cannot be
-    /// searched, because it contains chats or was deleted.
+    /// The numbers of all hits when searching for the words of the rows. `None`: the scope cannot
+    /// be searched, because it contains chats or was deleted.
     pub search_hits: Option<BTreeSet<u64>>,
     /// The chat or its application was deleted, so none of its rows have to exist.
     pub deleted: bool,
@@ -43,7 +43,8 @@ pub struct Gap {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resolution {
-    /// 200, with the number and id of the row. For an alias, this number differs from the requested one.
+    /// 200, with the number and id of the row. For an alias, this number differs from the requested
+    /// one.
     Row { number: u64, id: String },
     /// 202.
     Processing,

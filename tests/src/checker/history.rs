@@ -25,8 +25,8 @@ pub struct Operation {
     pub reason: Option<String>,
 }
 
-/// Contents (canaries) are unique: no two creates or edits in a history have the same one, except the
-/// attempts of one keyed create.
+/// Contents (canaries) are unique: no two creates or edits in a history have the same one, except
+/// the attempts of one keyed create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Invocation {
     Create {
@@ -60,14 +60,16 @@ pub enum OperationResult {
         id: String,
         rev: u64,
     },
-    /// The object was accepted but is not stored yet. An edit or delete with this result was not executed.
+    /// The object was accepted but is not stored yet. An edit or delete with this result was not
+    /// executed.
     Processing,
     Counted(u64),
     /// The request was refused and had no effect.
     Fail {
         status: u16,
     },
-    /// The request may have been executed: a timeout, a broken connection, or a response that says so.
+    /// The request may have been executed: a timeout, a broken connection, or a response that says
+    /// so.
     Unknown,
 }
 
@@ -80,7 +82,8 @@ impl Operation {
         )
     }
 
-    /// Whether the request failed, or may have failed, because of the system and not because of the client.
+    /// Whether the request failed, or may have failed, because of the system and not because of the
+    /// client.
     pub fn has_failed(&self) -> bool {
         match self.result {
             OperationResult::Unknown => true,

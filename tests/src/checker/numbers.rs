@@ -1,4 +1,5 @@
-//! Checks numbers: they are unique (I3), they rise (I4), and every missing one has a recorded cause (I5).
+//! Checks numbers: they are unique (I3), they rise (I4), and every missing one has a recorded cause
+//! (I5).
 
 use super::{Anomalies, Creation, Gap, Guarantee, Resolution, ScopeRun};
 use std::collections::BTreeMap;
@@ -24,7 +25,8 @@ fn check_uniqueness(run: &ScopeRun, anomalies: &mut Anomalies) {
     }
 }
 
-/// A number, and the interval in which it was given: from the first attempt of its create to the first response.
+/// A number, and the interval in which it was given: from the first attempt of its create to the
+/// first response.
 struct GivenNumber {
     number: u64,
     after: u64,

@@ -1,4 +1,5 @@
-//! Checks reads during the run: an accepted number can be read immediately, and revisions never decrease.
+//! Checks reads during the run: an accepted number can be read immediately, and revisions never
+//! decrease.
 
 use super::{Anomalies, Creation, Guarantee, Invocation, Operation, OperationResult, ScopeRun};
 use std::collections::HashMap;

@@ -1,4 +1,5 @@
-//! Checks rows: every accepted create has exactly one (I1, I2), search finds it (I7), and there are no others (I8, I9).
+//! Checks rows: every accepted create has exactly one (I1, I2), search finds it (I7), and there are
+//! no others (I8, I9).
 
 use super::creations::Creation;
 use super::{Anomalies, Guarantee, Invocation, Operation, Resolution, Scope, ScopeRun};
@@ -167,8 +168,8 @@ fn check_accepted_numbers(run: &ScopeRun, anomalies: &mut Anomalies) {
     }
 }
 
-/// A row must have the content of its accepted edit with the highest `rev`, or else of its create. The
-/// content of an edit with an unknown result is allowed too.
+/// A row must have the content of its accepted edit with the highest `rev`, or else of its create.
+/// The content of an edit with an unknown result is allowed too.
 fn check_edits(run: &ScopeRun, anomalies: &mut Anomalies) {
     let created: HashMap<&str, &str> = run
         .creations

@@ -104,8 +104,8 @@ fn resolves_to(number: u64, id: &str) -> Resolution {
     }
 }
 
-/// The final state that matches `history`. Number 3 was refused and 5 deleted; 6 was stored although its
-/// client got no response; 7 is an alias of 2.
+/// The final state that matches `history`. Number 3 was refused and 5 deleted; 6 was stored
+/// although its client got no response; 7 is an alias of 2.
 fn final_state() -> ScopeState {
     ScopeState {
         rows: BTreeMap::from([

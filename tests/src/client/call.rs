@@ -49,7 +49,8 @@ impl Call {
         self.header("Prefer", &format!("wait={seconds}"))
     }
 
-    /// Sends the request for a stream of events. Its response is not checked, and ends with the timeout of the client.
+    /// Sends the request for a stream of events. Its response is not checked, and ends with the
+    /// timeout of the client.
     pub async fn open_stream(self) -> reqwest::Result<reqwest::Response> {
         self.header("Accept", "text/event-stream")
             .request

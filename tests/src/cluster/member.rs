@@ -18,7 +18,8 @@ pub enum Role {
     Chats,
     Messages,
     Indexing,
-    /// Runs `reconcile` every second, which folds counts, purges deleted contents and explains gaps.
+    /// Runs `reconcile` every second, which folds counts, purges deleted contents and explains
+    /// gaps.
     Upkeep,
 }
 
@@ -55,7 +56,8 @@ pub(super) struct Member {
     /// The length of the log at the last start.
     log_start: usize,
     process: Option<Process>,
-    /// Base URL, such as `http://127.0.0.1:8080`. `None` for workers, and while the process does not run.
+    /// Base URL, such as `http://127.0.0.1:8080`. `None` for workers, and while the process does
+    /// not run.
     pub(super) api: Option<String>,
     pub(super) admin: Option<String>,
 }
@@ -93,13 +95,14 @@ impl Member {
         let mut command = self.role.command();
         command.env_clear().envs(self.settings.iter().cloned());
         let (process, mut stdout) = Process::spawn(command, &self.log);
-        // Discards standard output, because a full pipe would block the process. The thread ends with the process.
+        // Discards standard output, because a full pipe would block the process. The thread ends
+        // with the process.
         std::thread::spawn(move || std::io::copy(&mut stdout, &mut std::io::sink()));
         self.process = Some(process);
     }
 
-    /// Waits until the process has logged its addresses and is ready. Returns immediately for upkeep, which has
-    /// no address.
+    /// Waits until the process has logged its addresses and is ready. Returns immediately for
+    /// upkeep, which has no address.
     pub(super) async fn wait_until_ready(&mut self) {
         if self.role == Role::Upkeep {
             return;

@@ -1,14 +1,16 @@
-//! One cluster's part of the shared servers: a database, a virtual host, a key prefix and search indices. It
-//! is removed when the `Namespace` is dropped.
+//! One cluster's part of the shared servers: a database, a virtual host, a key prefix and search
+//! indices. It is removed when the `Namespace` is dropped.
 //!
-//! Names contain the PID of the test, so that the next test can find and remove the namespaces of a killed one.
+//! Names contain the PID of the test, so that the next test can find and remove the namespaces of a
+//! killed one.
 
 use super::servers::{self, Database, Servers};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::OnceCell;
 
-/// Provides the settings of `chat-api` and `chat-worker`, and gives tests direct access to the servers.
+/// Provides the settings of `chat-api` and `chat-worker`, and gives tests direct access to the
+/// servers.
 pub(super) struct Namespace {
     servers: Servers,
     /// Also the prefix of keys and indices.
@@ -81,8 +83,8 @@ impl Namespace {
         &self.servers.management
     }
 
-    /// Ends the grace period of all numbers that still wait for an explanation. Returns the number of scopes
-    /// with such numbers.
+    /// Ends the grace period of all numbers that still wait for an explanation. Returns the number
+    /// of scopes with such numbers.
     pub(super) async fn end_grace(&self) -> u64 {
         let ended = self.servers.end_grace(&self.name).await;
         ended.unwrap_or_else(|error| panic!("cannot change {}: {error:#}", self.name))

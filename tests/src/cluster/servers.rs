@@ -1,4 +1,5 @@
-//! The shared servers of `make stack-up`. Creates and removes namespaces on them with plain clients.
+//! The shared servers of `make stack-up`. Creates and removes namespaces on them with plain
+//! clients.
 
 use crate::http::http;
 use crate::servers as stack;
@@ -72,7 +73,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Removes everything that belongs to this name. The database goes last, because `names` finds namespaces by it.
+    /// Removes everything that belongs to this name. The database goes last, because `names` finds
+    /// namespaces by it.
     pub(super) async fn remove(&self, name: &str) -> Result<()> {
         self.remove_vhost(name).await.context("the virtual host")?;
         self.remove_indices(&format!("{name}-*"))

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 const KINDS: &str = "serviceaccounts,configmaps,networkpolicies,services,poddisruptionbudgets,jobs,deployments,\
                      horizontalpodautoscalers,cronjobs,ingresses";
 
-/// Identities, times, checksums of Secrets, field managers and status. The number of replicas differs
-/// too, because within its bounds it depends on earlier load.
+/// Identities, times, checksums of Secrets, field managers and status. The number of replicas
+/// differs too, because within its bounds it depends on earlier load.
 const VOLATILE_FIELDS: [&str; 19] = [
     "uid",
     "resourceVersion",
@@ -31,7 +31,8 @@ const VOLATILE_FIELDS: [&str; 19] = [
     "clusterIPs",
 ];
 
-/// Migrations are compared by their specification, not by name, because earlier ones may still exist.
+/// Migrations are compared by their specification, not by name, because earlier ones may still
+/// exist.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Children {
     /// All objects except migrations, by kind and name.

@@ -1,5 +1,5 @@
-//! Installs a ready system on a running cluster, in whatever state an earlier test has left it. So the tests can run
-//! alone and in any order.
+//! Installs a ready system on a running cluster, in whatever state an earlier test has left it. So
+//! the tests can run alone and in any order.
 
 use super::{CONDITION_MET, Installer, NODES, SOON, System, VERSION, docker, parse_json, run};
 use crate::addresses::Addresses;
@@ -16,7 +16,8 @@ pub(super) const NAMESPACE: &str = "chat";
 const CHARTS: &str = "oci://ghcr.io/chatsystem/charts/";
 const SAMPLES: &str = "https://github.com/chatsystem/chatsystem/releases/latest/download/";
 
-/// The directory of a download that the cluster's scripts keep, such as the definitions of optional kinds.
+/// The directory of a download that the cluster's scripts keep, such as the definitions of optional
+/// kinds.
 pub fn fetched(download: &str) -> String {
     let fetch = run(
         Command::new(repository("tests/scripts/offline/fetch")).arg(download),
@@ -31,7 +32,8 @@ impl System {
         Self::installed_by(Installer::Operator).await
     }
 
-    /// The system on the servers of the chart chat-operator, ready, with a second version of its images on the nodes.
+    /// The system on the servers of the chart chat-operator, ready, with a second version of its
+    /// images on the nodes.
     pub async fn installed_by(installer: Installer) -> Self {
         print_cluster_state_on_panic();
         docker(&[&["start"], &NODES[..]].concat());
@@ -72,7 +74,8 @@ impl System {
             .expect(CONDITION_MET);
     }
 
-    /// All namespaces enforce the Pod Security Standard `restricted`, and warn of Deployments that violate it.
+    /// All namespaces enforce the Pod Security Standard `restricted`, and warn of Deployments that
+    /// violate it.
     fn create_namespaces(&self) {
         let namespace = |name: &str| {
             let labels = json!({
@@ -85,8 +88,9 @@ impl System {
         self.apply(&json!({ "apiVersion": "v1", "kind": "List", "items": all }));
     }
 
-    /// Installs the operator and the servers, with the first documented command and these arguments. All servers run on one
-    /// node, so that the tests can kill the other one without stopping a server.
+    /// Installs the operator and the servers, with the first documented command and these
+    /// arguments. All servers run on one node, so that the tests can kill the other one without
+    /// stopping a server.
     pub fn install_operator(&self, arguments: &[&str]) {
         let [install, _] = documented_commands();
         let node = format!(
@@ -107,8 +111,8 @@ impl System {
         self.helm(&["upgrade", "--install", "acme", &chart, "--values", &values]);
     }
 
-    /// The workers get little CPU and are scaled at a short backlog, so that a few thousand messages are enough to scale
-    /// them.
+    /// The workers get little CPU and are scaled at a short backlog, so that a few thousand
+    /// messages are enough to scale them.
     fn install_with_operator(&self) {
         self.helm(&["uninstall", "acme", "--ignore-not-found", "--wait"]);
         let [_, apply] = documented_commands();
@@ -124,7 +128,8 @@ impl System {
         self.set_spec(&spec);
     }
 
-    /// Exposes the API and the management API of RabbitMQ. The addresses stay the same when pods are replaced.
+    /// Exposes the API and the management API of RabbitMQ. The addresses stay the same when pods
+    /// are replaced.
     async fn expose(&self) -> Addresses {
         let api =
             json!({ "app.kubernetes.io/instance": "acme", "app.kubernetes.io/component": "api" });
@@ -165,8 +170,8 @@ impl System {
     }
 }
 
-/// The two commands in the README that install a system, as they are written. After a release, the files of this
-/// repository replace the published ones.
+/// The two commands in the README that install a system, as they are written. After a release, the
+/// files of this repository replace the published ones.
 fn documented_commands() -> [String; 2] {
     let readme = std::fs::read_to_string(repository("README.md"));
     let mut blocks = shell_blocks(&readme.expect("README.md can be read")).into_iter();

@@ -60,7 +60,8 @@ impl System {
         self.kubectl(&["get", "deployment", deployment, "--output", path])
     }
 
-    /// Returns once the Deployment has another revision than this one, so its pods are being replaced.
+    /// Returns once the Deployment has another revision than this one, so its pods are being
+    /// replaced.
     pub async fn wait_for_rollout(&self, deployment: &str, revision: &str) {
         let differs = |now: &String| now != revision;
         eventually(SOON, async || self.revision(deployment), differs).await;
@@ -86,8 +87,9 @@ impl System {
             };
             self.wait_for_output(&get, is_ready).await;
         }
-        // For each Deployment: its generation and the generation that was observed; then the numbers of desired,
-        // updated, ready and existing pods. The numbers of each group must be equal.
+        // For each Deployment: its generation and the generation that was observed; then the
+        // numbers of desired, updated, ready and existing pods. The numbers of each group must be
+        // equal.
         let path = "{range .items[*]}{.metadata.generation},{.status.observedGeneration} \
                     {.spec.replicas},{.status.updatedReplicas},{.status.readyReplicas},{.status.replicas} {end}";
         let all_equal = |now: &Result<String, String>| {

@@ -6,8 +6,8 @@ use model::command::Queue;
 use process::settings::Worker;
 use std::time::Duration;
 
-/// Stores and indexes what chat-api accepted, and maintains the system: tables, topology, counts, gaps, search index and
-/// dead letters.
+/// Stores and indexes what chat-api accepted, and maintains the system: tables, topology, counts,
+/// gaps, search index and dead letters.
 #[derive(Debug, Parser)]
 #[command(name = "chat-worker")]
 pub(crate) struct Arguments {
@@ -21,7 +21,8 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Consume queues and send webhooks until a stop signal.
     Run {
-        /// Queues to consume, or webhooks to send changes to them; messages includes unrouted and suspect commands.
+        /// Queues to consume, or webhooks to send changes to them; messages includes unrouted and
+        /// suspect commands.
         #[arg(long, default_value = "all")]
         role: Role,
     },
@@ -32,10 +33,11 @@ pub(crate) enum Command {
     Topology,
     /// Fold counts, purge deleted data and explain gaps, until nothing is left to do.
     Reconcile(ReconcileArguments),
-    /// Recount everything, and compare the search index with the database; exit code 1 if anything differs.
+    /// Recount everything, and compare the search index with the database; exit code 1 if anything
+    /// differs.
     Audit(AuditArguments),
-    /// Build a new search index next to the old one, verify that it equals the database, and swap them. Resumes an
-    /// interrupted run.
+    /// Build a new search index next to the old one, verify that it equals the database, and swap
+    /// them. Resumes an interrupted run.
     Reindex,
     /// Dead letters: commands no worker could process.
     #[command(subcommand, name = "dlq")]
@@ -70,7 +72,8 @@ impl Role {
 
 #[derive(Args, Debug)]
 pub(crate) struct MigrateArguments {
-    /// Use after restoring the database, before any API starts: numbers continue far above those in the copy.
+    /// Use after restoring the database, before any API starts: numbers continue far above those in
+    /// the copy.
     #[arg(long)]
     pub(crate) after_restore: bool,
     /// Record which system uses the database, and fail if another one does.

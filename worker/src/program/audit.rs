@@ -1,5 +1,5 @@
-//! `chat-worker audit`: compares counts with rows and the search index with the database, and finds overdue
-//! gaps.
+//! `chat-worker audit`: compares counts with rows and the search index with the database, and finds
+//! overdue gaps.
 
 use crate::args::AuditArguments;
 use adapters::Cluster;

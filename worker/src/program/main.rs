@@ -1,8 +1,8 @@
-//! `chat-worker`: stores queued commands in MySQL, indexes messages in Elasticsearch, sends webhooks, and
-//! maintains the system.
+//! `chat-worker`: stores queued commands in MySQL, indexes messages in Elasticsearch, sends
+//! webhooks, and maintains the system.
 //!
-//! Exit codes: 0 done, 1 failed, 2 the command line or a setting is wrong, 3 the schema is newer than this
-//! program.
+//! Exit codes: 0 done, 1 failed, 2 the command line or a setting is wrong, 3 the schema is newer
+//! than this program.
 
 mod args;
 mod audit;
@@ -17,7 +17,8 @@ use args::{Arguments, Command};
 use model::endpoint::Servers;
 use std::process::ExitCode;
 
-/// For many small objects in several threads, mimalloc uses less memory and time than the system allocator.
+/// For many small objects in several threads, mimalloc uses less memory and time than the system
+/// allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

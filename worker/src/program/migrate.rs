@@ -1,5 +1,5 @@
-//! `chat-worker migrate`: updates the database schema. After a restore, it also raises all numbers above
-//! those that may have been given out since the backup.
+//! `chat-worker migrate`: updates the database schema. After a restore, it also raises all numbers
+//! above those that may have been given out since the backup.
 
 use crate::args::MigrateArguments;
 use adapters::mysql_settings;

@@ -1,5 +1,6 @@
-//! `chat-worker reconcile`: folds counts, purges deleted data and old changes, and explains gaps, until nothing is left
-//! to do. Any number of these processes can run concurrently, and any of them can be killed at any time.
+//! `chat-worker reconcile`: folds counts, purges deleted data and old changes, and explains gaps,
+//! until nothing is left to do. Any number of these processes can run concurrently, and any of them
+//! can be killed at any time.
 
 use crate::args::ReconcileArguments;
 use adapters::Cluster;
@@ -39,8 +40,8 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
 async fn pass(cluster: &Cluster) -> Result<String> {
     let ports = &cluster.worker_ports;
     let folded = counts::fold(&*ports.store).await?;
-    // Folding needs only the database. Purging also publishes commands that remove rows from the search
-    // index.
+    // Folding needs only the database. Purging also publishes commands that remove rows from the
+    // search index.
     cluster.queue.check().await?;
     let purged = counts::purge(&*ports.store, &*ports.publisher).await?;
     let now = clock::now();

@@ -1,5 +1,5 @@
-//! `chat-worker run`: consumes the queues of a role, or sends webhooks, until a stop signal. Also contains
-//! `chat-worker topology`.
+//! `chat-worker run`: consumes the queues of a role, or sends webhooks, until a stop signal. Also
+//! contains `chat-worker topology`.
 
 use crate::args::Role;
 use adapters::Cluster;
@@ -18,7 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// How long shutdown may take after the stop signal. Finishing the delivered commands takes far less.
+/// How long shutdown may take after the stop signal. Finishing the delivered commands takes far
+/// less.
 const STOP_TIMEOUT: Duration = Duration::from_secs(50);
 /// Time between two checks that the search index exists.
 const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -26,8 +27,8 @@ const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Result<()> {
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
     let admin_listener = process::bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
-    // The sampling rate has no effect: a worker never starts a trace, it only continues those of traced
-    // requests.
+    // The sampling rate has no effect: a worker never starts a trace, it only continues those of
+    // traced requests.
     process::start_traces("chat-worker", servers, 1.0)?;
     let cluster = crate::cluster(servers)?;
     let queues: Vec<_> = role.queues().iter().map(|queue| queue.name()).collect();
@@ -67,8 +68,8 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
 }
 
-/// Creates the search index whenever it is missing, and fills it from the database. Replaces one that was built by
-/// older rules, and removes unused ones.
+/// Creates the search index whenever it is missing, and fills it from the database. Replaces one
+/// that was built by older rules, and removes unused ones.
 async fn maintain_index(cluster: Cluster, stop: CancellationToken) {
     loop {
         if let Err(error) = ensure_index(&cluster, &stop).await {
@@ -83,7 +84,8 @@ async fn maintain_index(cluster: Cluster, stop: CancellationToken) {
     }
 }
 
-/// Creates the index if it is missing. If it has to be filled or replaced, one worker does this for all.
+/// Creates the index if it is missing. If it has to be filled or replaced, one worker does this for
+/// all.
 async fn ensure_index(cluster: &Cluster, stop: &CancellationToken) -> Result<()> {
     let index = &cluster.index;
     index.ensure().await?;

@@ -1,4 +1,5 @@
-//! Replaces the ids of a Slack export by names, in texts and in everything else, and its markup by plain text.
+//! Replaces the ids of a Slack export by names, in texts and in everything else, and its markup by
+//! plain text.
 
 use crate::import::convert::first_name;
 use serde_json::Value;

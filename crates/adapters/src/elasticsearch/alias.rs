@@ -18,14 +18,15 @@ use std::time::Duration;
 
 /// The initial and maximum number of digests per request.
 const MAX_DIGESTS: u32 = 1_000;
-/// The timeout for digests. Long, because the server reads all documents of a chat to compute its digest,
-/// and one chat may be as large as all others together.
+/// The timeout for digests. Long, because the server reads all documents of a chat to compute its
+/// digest, and one chat may be as large as all others together.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Alias {
     server: Arc<Server>,
     name: String,
-    /// How many digests to request at once. Reduced when the server is too slow, and raised again afterwards.
+    /// How many digests to request at once. Reduced when the server is too slow, and raised again
+    /// afterwards.
     digests_per_request: AtomicU32,
 }
 
@@ -33,7 +34,8 @@ pub(super) struct Alias {
 pub(super) enum WriteOutcome {
     /// One result for each write, in order.
     Results(Vec<Result<()>>),
-    /// The alias points to no index. Some of the writes may be in an index that it pointed to before.
+    /// The alias points to no index. Some of the writes may be in an index that it pointed to
+    /// before.
     NoIndex,
 }
 
@@ -81,7 +83,8 @@ impl Alias {
         Ok(WriteOutcome::Results(results))
     }
 
-    /// Sends one request. If it is too large for the server, it is split in halves, if necessary repeatedly.
+    /// Sends one request. If it is too large for the server, it is split in halves, if necessary
+    /// repeatedly.
     async fn send_bulk(&self, writes: &[IndexWrite], bulk: Bulk) -> Result<WriteOutcome> {
         let mut results = Vec::with_capacity(bulk.writes.len());
         // The last element is sent next.
@@ -154,8 +157,8 @@ impl Alias {
         let request = self.server.client.search(SearchParts::Index(&index));
         let mut request = request.allow_partial_search_results(false).body(body);
         if let Some(routing) = &routing {
-            // All searches of a tenant use the same copy of its shard, because copies can differ for a
-            // moment, and pages would then not fit together.
+            // All searches of a tenant use the same copy of its shard, because copies can differ
+            // for a moment, and pages would then not fit together.
             request = request.routing(routing).preference(routing[0]);
         }
         let response = self.server.receive(request.send(), timeout).await?;

@@ -1,6 +1,7 @@
 //! Builds requests that write many documents at once, and reads the result of each document.
 //!
-//! A bulk request is answered with 200 even if documents failed: only the status of each item counts.
+//! A bulk request is answered with 200 even if documents failed: only the status of each item
+//! counts.
 
 use super::schema::{document, routing};
 use model::error::{Error, Result};

@@ -1,7 +1,8 @@
 //! Queries for the contents of the index, to compare them with the store.
 //!
-//! The server computes one digest for each chat, so the messages themselves are not transferred. Chats are
-//! returned in the order of their terms, page by page, and the server stops as soon as a page is full.
+//! The server computes one digest for each chat, so the messages themselves are not transferred.
+//! Chats are returned in the order of their terms, page by page, and the server stops as soon as a
+//! page is full.
 
 use super::schema::{CHAT, HASH, NUMBER, chat_of, chat_term, version_of};
 use model::{ChatKey, MessageKey, Number, Uid};

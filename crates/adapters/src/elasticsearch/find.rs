@@ -1,8 +1,8 @@
 //! Translates a `SearchRequest` into a query of Elasticsearch, and its response into `Hits`.
 //!
-//! User input never reaches the server as query syntax: words are values of term queries, prefixed with
-//! their owner. The score says first how well each piece of the query matches, then how relevant the
-//! message is by BM25.
+//! User input never reaches the server as query syntax: words are values of term queries, prefixed
+//! with their owner. The score says first how well each piece of the query matches, then how
+//! relevant the message is by BM25.
 
 use super::schema::{
     APP, AUTHOR, CHAT, CHAT_NUMBER, CREATED_AT, NUMBER, Vocabulary, chat_term, chat_words, owner,
@@ -14,7 +14,8 @@ use ports::{Hit, Hits, Position, SearchRequest, Sort};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// So small that BM25 only decides between messages for which the sum of `MatchKind::score` is equal.
+/// So small that BM25 only decides between messages for which the sum of `MatchKind::score` is
+/// equal.
 const BM25_BOOST: f32 = 0.0001;
 /// How many words may continue the last token of a phrase, first in the alphabet.
 const MAX_PHRASE_PREFIXES: u32 = 1_000;
@@ -23,7 +24,8 @@ const MAX_TYPOS: u32 = 50;
 /// Elasticsearch returns no hits beyond this position (`index.max_result_window`).
 const MAX_DEPTH: u32 = 10_000;
 
-/// The body of a search. Counts one hit more than `Hits::MAX_TOTAL`, to know whether there are more.
+/// The body of a search. Counts one hit more than `Hits::MAX_TOTAL`, to know whether there are
+/// more.
 pub(super) fn search(request: &SearchRequest) -> Value {
     let sort = match request.sort {
         Sort::Relevance => json!(["_score", { CHAT_NUMBER: "desc" }, { NUMBER: "desc" }]),
@@ -87,7 +89,8 @@ fn scope_filter(request: &SearchRequest) -> Value {
     }
 }
 
-/// Matches the messages that match this piece, as defined by `search::Query::match_tokens`. Scores only how well.
+/// Matches the messages that match this piece, as defined by `search::Query::match_tokens`. Scores
+/// only how well.
 fn kind_query(words: &Vocabulary, piece: &Piece) -> Value {
     let mut kinds = Vec::new();
     for phrase in piece.phrases() {
@@ -112,7 +115,8 @@ fn typo_query(words: &Vocabulary, token: &str, typos: Typos) -> Value {
             "max_expansions": MAX_TYPOS,
             "transpositions": true,
         }}}),
-        // `fuzzy` would also replace and remove letters. The token has only letters, so none of it is a wildcard.
+        // `fuzzy` would also replace and remove letters. The token has only letters, so none of it
+        // is a wildcard.
         Typos::MissingLetter => {
             let places = token
                 .char_indices()
@@ -148,8 +152,8 @@ fn prefix_query(words: &Vocabulary, tokens: &[String]) -> Value {
     }
 }
 
-/// `lenient`: in an index by older rules, a field may have no positions. Then phrases find nothing in it until the new
-/// index is complete, and without this option the whole search would fail.
+/// `lenient`: in an index by older rules, a field may have no positions. Then phrases find nothing
+/// in it until the new index is complete, and without this option the whole search would fail.
 fn multi_token_query(kind: &str, words: &Vocabulary, tokens: &[String], boost: f32) -> Value {
     json!({ "multi_match": {
         "type": kind,

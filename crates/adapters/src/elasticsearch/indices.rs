@@ -1,9 +1,10 @@
 //! Creates, swaps and removes the indices behind the aliases.
 //!
-//! The alias `<prefix>-messages` points to the index in use, `<prefix>-messages-next` to one that is being
-//! built. Indices are named `<prefix>-messages-v1`, `-v2` and so on; a name is never reused while its
-//! index exists. Every decision is based on a single listing of all indices. If several processes create
-//! an index at the same time, they choose the same name, and the server accepts only one of them.
+//! The alias `<prefix>-messages` points to the index in use, `<prefix>-messages-next` to one that
+//! is being built. Indices are named `<prefix>-messages-v1`, `-v2` and so on; a name is never
+//! reused while its index exists. Every decision is based on a single listing of all indices. If
+//! several processes create an index at the same time, they choose the same name, and the server
+//! accepts only one of them.
 
 use super::names::Names;
 use super::schema::{self, IndexMeta};
@@ -95,12 +96,14 @@ impl Indices {
         Ok(self.names.index(generation))
     }
 
-    /// See `Rebuild::finish`. Swaps the aliases atomically, so that no search sees two indices or none.
+    /// See `Rebuild::finish`. Swaps the aliases atomically, so that no search sees two indices or
+    /// none.
     pub(super) async fn finish(&self, name: &str) -> Result<()> {
         self.write_meta(name, IndexMeta::new(true)).await?;
         let (all, in_use, next) = (self.names.all(), self.names.in_use(), self.names.next());
         let actions = json!({ "actions": [
-            // If `name` is not the index that is being built, this fails, and with it the whole request.
+            // If `name` is not the index that is being built, this fails, and with it the whole
+            // request.
             { "remove": { "index": name, "alias": next, "must_exist": true } },
             { "remove": { "index": all, "alias": in_use, "must_exist": false } },
             { "add": { "index": name, "alias": in_use } },

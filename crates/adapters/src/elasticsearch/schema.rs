@@ -1,16 +1,16 @@
 //! What a document looks like inside the index.
 //!
-//! Every word is stored with its tenant as a prefix, so words of different tenants are different terms:
-//! typos are corrected only to words that the same tenant uses, at most fifty, and neither the result nor
-//! the cost of a search depends on the messages of other tenants.
-//! The same words are stored a second time with their chat as a prefix: a search within a chat reads only
-//! the words of this chat, so its cost does not grow with the rest of the index. Words that start with a
-//! search word are looked up in the term dictionary, where they are adjacent, because `index_prefixes` is
+//! Every word is stored with its tenant as a prefix, so words of different tenants are different
+//! terms: typos are corrected only to words that the same tenant uses, at most fifty, and neither
+//! the result nor the cost of a search depends on the messages of other tenants. The same words are
+//! stored a second time with their chat as a prefix: a search within a chat reads only the words of
+//! this chat, so its cost does not grow with the rest of the index. Words that start with a search
+//! word are looked up in the term dictionary, where they are adjacent, because `index_prefixes` is
 //! limited to 19 characters, including the owner.
 //!
-//! A removed message stays as a tombstone: a document with only an id and a version. If the document were
-//! deleted, the server would forget its version after `index.gc_deletes` or a restart, and an older write
-//! that arrives later would bring the message back.
+//! A removed message stays as a tombstone: a document with only an id and a version. If the
+//! document were deleted, the server would forget its version after `index.gc_deletes` or a
+//! restart, and an older write that arrives later would bring the message back.
 //!
 //! The source is not stored: the contents of hits are read from the store, and an index is
 //! rebuilt from there.
@@ -23,7 +23,8 @@ use ports::{Digest, IndexDocument, IndexEntry, IndexWrite};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-/// Enough for several hundred million messages. Routing puts all documents of a tenant into one shard.
+/// Enough for several hundred million messages. Routing puts all documents of a tenant into one
+/// shard.
 const SHARDS: u32 = 4;
 
 pub(super) const APP: &str = "app";
@@ -34,8 +35,8 @@ pub(super) const AUTHOR: &str = "author";
 pub(super) const CREATED_AT: &str = "created_at";
 const TENANT_WORDS: &str = "tenant_words";
 const CHAT_WORDS: &str = "chat_words";
-/// The hash of a digest in four parts of 16 bits, lowest first. The sum of a part is exact in a double up to
-/// 2^37 messages.
+/// The hash of a digest in four parts of 16 bits, lowest first. The sum of a part is exact in a
+/// double up to 2^37 messages.
 pub(super) const HASH: [&str; 4] = ["hash_0", "hash_1", "hash_2", "hash_3"];
 
 /// The body of the request that creates an empty index with this alias.
@@ -132,7 +133,8 @@ impl Vocabulary {
         format!("{}{word}", self.owner)
     }
 
-    /// How many leading characters must match exactly: the owner and the first character of the word.
+    /// How many leading characters must match exactly: the owner and the first character of the
+    /// word.
     pub(super) fn exact_prefix_length(&self) -> usize {
         self.owner.len() + 1
     }
@@ -149,7 +151,8 @@ impl Vocabulary {
     }
 }
 
-/// The prefix of a tenant's words. Always eleven ASCII characters, so that no owner begins with another.
+/// The prefix of a tenant's words. Always eleven ASCII characters, so that no owner begins with
+/// another.
 pub(super) fn owner(app: AppId) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(app.get().to_be_bytes())
 }

@@ -1,4 +1,5 @@
-//! The client for Elasticsearch: its settings, a timeout for every request, and errors that say what to check.
+//! The client for Elasticsearch: its settings, a timeout for every request, and errors that say
+//! what to check.
 
 use elasticsearch::Elasticsearch;
 use elasticsearch::cert::{Certificate, CertificateValidation};
@@ -19,8 +20,8 @@ pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_millis(800);
 /// The timeout for everything else.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Well above the largest response to any request made here. Checked only if the response begins with its length.
-/// Those of searches do not: pages and filters limit them.
+/// Well above the largest response to any request made here. Checked only if the response begins
+/// with its length. Those of searches do not: pages and filters limit them.
 const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 
 pub(super) struct Server {
@@ -72,8 +73,8 @@ impl Server {
         })
     }
 
-    /// Sends a request and reads the response. `Busy` if this takes longer than `timeout`, `Unavailable` if
-    /// no response arrives. Any HTTP status counts as a response.
+    /// Sends a request and reads the response. `Busy` if this takes longer than `timeout`,
+    /// `Unavailable` if no response arrives. Any HTTP status counts as a response.
     pub(super) async fn receive(
         &self,
         request: impl Future<Output = Result<response::Response, elasticsearch::Error>>,
@@ -144,8 +145,8 @@ impl Response {
         })
     }
 
-    /// The type of the error, such as `index_not_found_exception`. Its reason is left out, because it may quote
-    /// the request.
+    /// The type of the error, such as `index_not_found_exception`. Its reason is left out, because
+    /// it may quote the request.
     pub(super) fn error_kind(&self) -> String {
         let error: Value = serde_json::from_str(&self.body).unwrap_or_default();
         let kind = error

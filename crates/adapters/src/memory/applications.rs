@@ -1,5 +1,6 @@
-//! A cache of applications in memory, for a process that is the only user of its store. Entries are kept for ten seconds,
-//! because what an application uses of its quota changes without `invalidate`.
+//! A cache of applications in memory, for a process that is the only user of its store. Entries are
+//! kept for ten seconds, because what an application uses of its quota changes without
+//! `invalidate`.
 
 use async_trait::async_trait;
 use model::Token;
@@ -23,7 +24,8 @@ pub struct MemoryApplications {
 struct Cache {
     /// The applications, and until when they are valid.
     entries: HashMap<Token, (Instant, ApplicationRecord)>,
-    /// The number of calls of `invalidate`. A result that was read before such a call is not cached after it.
+    /// The number of calls of `invalidate`. A result that was read before such a call is not cached
+    /// after it.
     invalidations: u64,
 }
 

@@ -1,7 +1,8 @@
 //! Rate limit buckets of one process, in memory.
 //!
-//! The number of buckets is limited: if there are too many, the empty ones are removed, then the emptier
-//! half. Removing a bucket allows one extra burst, but never refuses a request that should be allowed.
+//! The number of buckets is limited: if there are too many, the empty ones are removed, then the
+//! emptier half. Removing a bucket allows one extra burst, but never refuses a request that should
+//! be allowed.
 
 use async_trait::async_trait;
 use model::Millis;

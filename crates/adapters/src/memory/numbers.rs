@@ -1,9 +1,9 @@
 //! `Numbers` of a single process, from blocks that are reserved in SQL.
 //!
-//! A block is reserved before its first number is used, and the position within the block is only in
-//! memory. After a crash the next block starts above every number that was ever taken, so no number is
-//! given twice, and the rest of the old block is a gap. `close` returns unused numbers, so a clean stop
-//! leaves no gap.
+//! A block is reserved before its first number is used, and the position within the block is only
+//! in memory. After a crash the next block starts above every number that was ever taken, so no
+//! number is given twice, and the rest of the old block is a gap. `close` returns unused numbers,
+//! so a clean stop leaves no gap.
 
 pub(crate) mod claims;
 
@@ -37,8 +37,8 @@ enum Known {
     Deleted,
 }
 
-/// The current block of one scope. The lock is held while the next block is reserved, and other callers
-/// wait for it.
+/// The current block of one scope. The lock is held while the next block is reserved, and other
+/// callers wait for it.
 type Cell = tokio::sync::Mutex<Option<Open>>;
 
 #[derive(Clone, Copy)]

@@ -1,8 +1,8 @@
-//! The queue of a single process, in memory. A publish is confirmed only after a worker has committed the
-//! command, so a crash loses no confirmed command.
+//! The queue of a single process, in memory. A publish is confirmed only after a worker has
+//! committed the command, so a crash loses no confirmed command.
 //!
-//! A delivery that is given back is not redelivered: its publisher gets the error and may retry. Index
-//! commands never wait in a queue; their keys are added to a set of dirty keys (`dirty.rs`).
+//! A delivery that is given back is not redelivered: its publisher gets the error and may retry.
+//! Index commands never wait in a queue; their keys are added to a set of dirty keys (`dirty.rs`).
 
 mod dirty;
 mod lane;
@@ -48,8 +48,8 @@ struct Shared {
 struct Item {
     envelope: Envelope,
     reply: oneshot::Sender<Result<()>>,
-    /// Held until the command is settled, even if its publisher has stopped waiting, so that the number of
-    /// waiting commands is limited.
+    /// Held until the command is settled, even if its publisher has stopped waiting, so that the
+    /// number of waiting commands is limited.
     permit: OwnedSemaphorePermit,
 }
 
@@ -63,8 +63,8 @@ impl Default for MemoryQueue {
 }
 
 impl MemoryQueue {
-    /// The same queue with its own slots, for workers. A worker that publishes index commands must not wait
-    /// for slots held by publishers that are waiting for this worker.
+    /// The same queue with its own slots, for workers. A worker that publishes index commands must
+    /// not wait for slots held by publishers that are waiting for this worker.
     pub fn with_own_slots(&self) -> Self {
         Self {
             shared: self.shared.clone(),
@@ -88,7 +88,7 @@ impl Shared {
     }
 }
 
-// --------------------------------------------------------------------------------------------- publishing
+// -------------------------------------------------------------------------------------- publishing
 
 #[async_trait]
 impl Publisher for MemoryQueue {
@@ -140,7 +140,7 @@ impl Slot for MemorySlot {
     }
 }
 
-// --------------------------------------------------------------------------------------------- consuming
+// --------------------------------------------------------------------------------------- consuming
 
 #[async_trait]
 impl Subscriber for MemoryQueue {

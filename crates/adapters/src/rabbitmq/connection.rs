@@ -1,9 +1,9 @@
 //! A supervised connection to RabbitMQ: opened, watched, and opened again after it was lost.
 //!
-//! lapin can reconnect by itself, but it would restore topology and consumers on channels whose publishes
-//! and deliveries are void by then, does nothing about a channel that the broker closes, and gives up after
-//! some attempts. Here a lost connection is dropped with all its channels, and its users start again on the
-//! next one, so there is a single way to recover from every failure.
+//! lapin can reconnect by itself, but it would restore topology and consumers on channels whose
+//! publishes and deliveries are void by then, does nothing about a channel that the broker closes,
+//! and gives up after some attempts. Here a lost connection is dropped with all its channels, and
+//! its users start again on the next one, so there is a single way to recover from every failure.
 
 use futures::StreamExt;
 use lapin::tcp::{RustlsConnector, RustlsConnectorConfig};
@@ -30,7 +30,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// The heartbeat interval. A connection on which nothing arrives for two intervals counts as lost.
 const HEARTBEAT_S: u16 = 5;
-/// How often the status of the connection is checked, in case lapin reports no event when it is lost.
+/// How often the status of the connection is checked, in case lapin reports no event when it is
+/// lost.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Where and how to connect.
@@ -52,8 +53,8 @@ impl Broker {
             let fix = "write amqps://USER:PASSWORD@HOST:PORT/VHOST";
             invalid(InvalidValue::new(problem, fix))
         })?;
-        // By the specification of AMQP URIs, this is the virtual host with an empty name. People and the Kubernetes
-        // operator of RabbitMQ mean the default one.
+        // By the specification of AMQP URIs, this is the virtual host with an empty name. People
+        // and the Kubernetes operator of RabbitMQ mean the default one.
         if uri.vhost.is_empty() {
             uri.vhost = "/".to_owned();
         }
@@ -126,7 +127,8 @@ fn connector(endpoint: &Endpoint) -> std::io::Result<RustlsConnector> {
 }
 
 /// A second handle on the socket of a connection. lapin's I/O thread waits for the socket without a
-/// timeout; shutting the socket down ends that thread, even if the broker is suspended and sends nothing.
+/// timeout; shutting the socket down ends that thread, even if the broker is suspended and sends
+/// nothing.
 #[derive(Clone, Default)]
 struct Socket(Arc<Mutex<Option<TcpStream>>>);
 

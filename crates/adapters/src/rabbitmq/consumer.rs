@@ -1,4 +1,5 @@
-//! Consumes one queue on a channel of its own, and again on the next connection, until it is cancelled.
+//! Consumes one queue on a channel of its own, and again on the next connection, until it is
+//! cancelled.
 
 use super::Inner;
 use super::connection::describe;
@@ -18,8 +19,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// After this many deliveries that were never acknowledged, a message moves to the suspect queue, where it is processed
-/// alone: it may have crashed its workers.
+/// After this many deliveries that were never acknowledged, a message moves to the suspect queue,
+/// where it is processed alone: it may have crashed its workers.
 const MAX_REDELIVERIES: u32 = 10;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The pause between two attempts to move a message to another queue.
@@ -32,19 +33,20 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug, PartialEq, Eq)]
 enum Action {
     Process,
-    /// Move it to this queue, where it belongs. It went to `UNROUTED` because the queue was missing.
+    /// Move it to this queue, where it belongs. It went to `UNROUTED` because the queue was
+    /// missing.
     Return(&'static str),
     MoveToSuspects,
-    /// It may have crashed its workers again although it was processed alone: publish each of its commands on its own,
-    /// to find out which one it is.
+    /// It may have crashed its workers again although it was processed alone: publish each of its
+    /// commands on its own, to find out which one it is.
     Split,
     /// Its only command has crashed its workers.
     DeadLetter,
 }
 
-/// `count`: how many earlier deliveries were never acknowledged. Commands of a newer version never become suspects,
-/// because they wait for a newer worker. Index commands from `UNROUTED` return to their own queue, because a worker that
-/// consumes messages may have no access to the index.
+/// `count`: how many earlier deliveries were never acknowledged. Commands of a newer version never
+/// become suspects, because they wait for a newer worker. Index commands from `UNROUTED` return to
+/// their own queue, because a worker that consumes messages may have no access to the index.
 fn action(
     source: &str,
     count: u32,
@@ -81,8 +83,9 @@ impl Consumer {
     /// Returns the channel that was used last, if the consumer was cancelled while it had one.
     pub(super) async fn run(self) -> Option<Channel> {
         let mut link = self.inner.consuming();
-        // Nothing can be published before the first check, but a worker must publish what it has stored, for the index.
-        // A worker that is stopped in its first second would therefore return messages that it has stored.
+        // Nothing can be published before the first check, but a worker must publish what it has
+        // stored, for the index. A worker that is stopped in its first second would therefore
+        // return messages that it has stored.
         tokio::select! {
             _ = timeout(CHECK_TIMEOUT, self.inner.topology.first_check()) => {}
             () = self.cancel.cancelled() => return None,
@@ -179,7 +182,8 @@ impl Consumer {
             Action::Process => {
                 for encoded in commands {
                     let message = message.clone();
-                    // Without a receiver the command is dropped, and the broker delivers the message again.
+                    // Without a receiver the command is dropped, and the broker delivers the
+                    // message again.
                     let _ = self.commands.send(ReceivedCommand { encoded, message });
                 }
             }
@@ -203,8 +207,8 @@ impl Consumer {
         }
     }
 
-    /// Publishes `replacements` and then acknowledges the message. Retries until that succeeds or the consumer is
-    /// cancelled.
+    /// Publishes `replacements` and then acknowledges the message. Retries until that succeeds or
+    /// the consumer is cancelled.
     fn replace(&self, message: Arc<ReceivedMessage>, replacements: Vec<Outgoing>) {
         let to = replacements.first().map(|one| one.routing_key.clone());
         tracing::warn!(

@@ -1,8 +1,8 @@
 //! Lists dead letters, and redrives or deletes them on request.
 //!
-//! Dead letters are fetched one by one on a separate channel and stay unacknowledged until the end of the
-//! operation. Then those that were neither redriven nor deleted are requeued in their order. If the channel
-//! closes earlier, the broker requeues them too, only later.
+//! Dead letters are fetched one by one on a separate channel and stay unacknowledged until the end
+//! of the operation. Then those that were neither redriven nor deleted are requeued in their order.
+//! If the channel closes earlier, the broker requeues them too, only later.
 
 use super::dead_letter_headers::{self, DeadLetterHeaders};
 use super::message::{Outgoing, first_command};
@@ -79,9 +79,9 @@ impl RabbitQueue {
         Ok(found)
     }
 
-    /// Publishes dead letters to the queue of their command again, and returns how many. They keep their
-    /// uid, so a worker notices if the command took effect before. Each is removed only after its publish
-    /// was confirmed. Dead letters that cannot be decoded stay.
+    /// Publishes dead letters to the queue of their command again, and returns how many. They keep
+    /// their uid, so a worker notices if the command took effect before. Each is removed only after
+    /// its publish was confirmed. Dead letters that cannot be decoded stay.
     pub async fn redrive(&self, filter: &DeadLetterFilter) -> Result<u32> {
         self.decide(filter, true).await
     }
@@ -94,7 +94,8 @@ impl RabbitQueue {
     async fn decide(&self, filter: &DeadLetterFilter, redrive: bool) -> Result<u32> {
         let channel = self.dead_channel().await?;
         let mut decided = 0;
-        // Only letters that were there at the start: those that fail again would be redriven without end.
+        // Only letters that were there at the start: those that fail again would be redriven
+        // without end.
         let mut left = None;
         while left != Some(0)
             && let Some(message) = self.get(&channel).await?
@@ -144,8 +145,9 @@ impl RabbitQueue {
     }
 }
 
-/// Requeues the dead letters that are still unacknowledged, then closes the channel. Closing alone would
-/// requeue them too, but only some time after the broker has answered, so the next reader might miss them.
+/// Requeues the dead letters that are still unacknowledged, then closes the channel. Closing alone
+/// would requeue them too, but only some time after the broker has answered, so the next reader
+/// might miss them.
 async fn close(channel: &Channel) {
     let all = BasicNackOptions {
         multiple: true,

@@ -1,8 +1,9 @@
 //! Hands out the commands of a worker's queues, and settles them.
 //!
-//! A nacked command stays in this process and is handed out again later. If it were returned to the broker, this would
-//! count like a crash, and an hour without a database would turn every command into a suspect. A command that this
-//! worker cannot process for a longer time is published again at the end of its queue, so that other workers can try it.
+//! A nacked command stays in this process and is handed out again later. If it were returned to the
+//! broker, this would count like a crash, and an hour without a database would turn every command
+//! into a suspect. A command that this worker cannot process for a longer time is published again
+//! at the end of its queue, so that other workers can try it.
 
 use super::Inner;
 use super::consumer::Consumer;
@@ -24,12 +25,13 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
-/// The maximum number of unacknowledged messages per consumer, each with up to 128 commands. A channel of RabbitMQ
-/// delays acknowledgements while 32 others have no effect yet, and forgets them when it is closed. With at most 32
-/// messages there is never a delay, so a worker that stops leaves nothing settled behind.
+/// The maximum number of unacknowledged messages per consumer, each with up to 128 commands. A
+/// channel of RabbitMQ delays acknowledgements while 32 others have no effect yet, and forgets them
+/// when it is closed. With at most 32 messages there is never a delay, so a worker that stops
+/// leaves nothing settled behind.
 const PREFETCH: u16 = 32;
-/// How long a worker retries a nacked command before it leaves it to others. Far below the half hour after which
-/// RabbitMQ takes back messages that were not acknowledged.
+/// How long a worker retries a nacked command before it leaves it to others. Far below the half
+/// hour after which RabbitMQ takes back messages that were not acknowledged.
 const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
 /// How long to wait until the broker has processed all acknowledgements.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,8 +41,8 @@ pub(super) struct Commands {
     suspects: Source,
     /// The next suspect. It is handed out once all other commands are settled.
     suspect: Option<ReceivedCommand>,
-    /// The commands of a suspect message are being processed. Nothing else is handed out meanwhile, so that a crash has
-    /// only one possible cause.
+    /// The commands of a suspect message are being processed. Nothing else is handed out meanwhile,
+    /// so that a crash has only one possible cause.
     isolating: bool,
     /// The number of commands that were handed out and are not settled yet.
     in_progress: watch::Sender<usize>,
@@ -146,8 +148,8 @@ impl Commands {
         let _ = in_progress.wait_for(|count| *count == 0).await;
     }
 
-    /// After `cancel`: the next command that was already received. `None` if there is none, or if nothing can be handed
-    /// out now because suspects are processed alone.
+    /// After `cancel`: the next command that was already received. `None` if there is none, or if
+    /// nothing can be handed out now because suspects are processed alone.
     fn next_received(&mut self) -> Option<Delivery> {
         if self.isolating {
             if let Some(suspect) = self.next_suspect() {
@@ -169,13 +171,15 @@ impl Commands {
         Some(self.hand_out(suspect))
     }
 
-    /// Waits until the broker has processed every acknowledgement, so that it does not deliver those messages again.
+    /// Waits until the broker has processed every acknowledgement, so that it does not deliver
+    /// those messages again.
     async fn flush(&self) {
         self.acknowledging.close();
         let flushing = async {
             self.acknowledging.wait().await;
             for channel in &self.channels {
-                // The broker answers this request only after it has processed everything that was sent before.
+                // The broker answers this request only after it has processed everything that was
+                // sent before.
                 let _ = channel.basic_qos(1, BasicQosOptions::default()).await;
             }
         };
@@ -235,7 +239,7 @@ impl Deliveries for Commands {
     }
 }
 
-// ------------------------------------------------------------------------------------------------- one command
+// ------------------------------------------------------------------------------------- one command
 
 /// Increases a counter until it is dropped.
 struct Counted(watch::Sender<usize>);
@@ -265,7 +269,8 @@ struct CommandInProgress {
 }
 
 impl CommandInProgress {
-    /// Puts the command back into its source. After `cancel`, the broker delivers its message again instead.
+    /// Puts the command back into its source. After `cancel`, the broker delivers its message again
+    /// instead.
     fn put_back(self) {
         if !self.cancel.is_cancelled() {
             // Without a receiver the command is dropped, and the broker delivers its message again.

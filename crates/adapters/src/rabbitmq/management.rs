@@ -1,7 +1,7 @@
 //! What RabbitMQ's management API says about the queues.
 //!
-//! Its figures of quorum queues are up to 8 s old (measured: 2.8 to 7.3 s), and after a restart they are
-//! absent for a while: absent means unknown, never 0.
+//! Its figures of quorum queues are up to 8 s old (measured: 2.8 to 7.3 s), and after a restart
+//! they are absent for a while: absent means unknown, never 0.
 
 use super::topology::QUEUES;
 use crate::http_client;
@@ -111,8 +111,8 @@ fn client(endpoint: &Endpoint) -> reqwest::Result<reqwest::Client> {
     }
 }
 
-/// The latest moment at which all queues were certainly empty, with nothing unacknowledged, according to
-/// figures received at `now`. `None` if a queue is not empty or a figure is unknown.
+/// The latest moment at which all queues were certainly empty, with nothing unacknowledged,
+/// according to figures received at `now`. `None` if a queue is not empty or a figure is unknown.
 pub(super) fn last_idle(depths: &[Depth], now: Millis) -> Option<Millis> {
     let is_empty = |queue: &str| {
         depths

@@ -1,5 +1,5 @@
-//! The AMQP messages that carry commands. The body has one command per line, in the format of `command::encode`. Pure
-//! except for random ids.
+//! The AMQP messages that carry commands. The body has one command per line, in the format of
+//! `command::encode`. Pure except for random ids.
 
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, LongString};
@@ -47,7 +47,8 @@ pub(super) fn commands(body: &[u8]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// The first command in the body of a message. All of them are for the same queue and of the same version.
+/// The first command in the body of a message. All of them are for the same queue and of the same
+/// version.
 pub(super) fn first_command(body: &[u8]) -> Result<Envelope, DecodeError> {
     decode(body.split(|byte| *byte == b'\n').next().unwrap_or_default())
 }

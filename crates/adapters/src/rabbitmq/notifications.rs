@@ -1,4 +1,5 @@
-//! `ChangeNotifier` on a fanout exchange. A process that listens has a queue of its own, which ends with its connection.
+//! `ChangeNotifier` on a fanout exchange. A process that listens has a queue of its own, which ends
+//! with its connection.
 //!
 //! Nothing here is durable or confirmed, because readers also look for changes by themselves.
 

@@ -1,7 +1,7 @@
 //! `Publisher` on RabbitMQ: publishes messages and waits for their confirms.
 //!
-//! At most one message is unconfirmed on a channel. lapin attaches a returned message to whichever confirm it completes
-//! next, so only then does a confirm tell what became of its own message.
+//! At most one message is unconfirmed on a channel. lapin attaches a returned message to whichever
+//! confirm it completes next, so only then does a confirm tell what became of its own message.
 
 use super::connection::{Link, describe};
 use super::message::Outgoing;
@@ -193,7 +193,8 @@ impl Channels {
             Err(_) => return not_sent("no channel could be opened in time".to_owned()),
         };
         let (idle, unconfirmed) = (self.idle.clone(), self.stall_detector.start_publish());
-        // In a task of its own, because the channel can only be used again after the confirm, however late that is.
+        // In a task of its own, because the channel can only be used again after the confirm,
+        // however late that is.
         let sending = tokio::spawn(async move {
             let confirmation = send(&channel, &message).await?;
             drop(unconfirmed);

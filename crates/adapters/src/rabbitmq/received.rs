@@ -19,8 +19,8 @@ pub(super) struct ReceivedCommand {
     pub(super) message: Arc<ReceivedMessage>,
 }
 
-/// Acknowledges the message when the last reference to it is dropped, if all its commands are settled. Otherwise the
-/// broker has to deliver it again.
+/// Acknowledges the message when the last reference to it is dropped, if all its commands are
+/// settled. Otherwise the broker has to deliver it again.
 pub(super) struct ReceivedMessage {
     pub(super) queue: &'static str,
     /// How many earlier deliveries of the message were never acknowledged.

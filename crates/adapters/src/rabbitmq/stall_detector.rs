@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use tokio::time::Instant;
 
-/// How long publishes may wait without any confirm before further ones are refused, in milliseconds. Shorter than
-/// `publish::CONFIRM_TIMEOUT`: after the first publish has timed out, no more are accepted.
+/// How long publishes may wait without any confirm before further ones are refused, in
+/// milliseconds. Shorter than `publish::CONFIRM_TIMEOUT`: after the first publish has timed out, no
+/// more are accepted.
 const MAX_SILENCE_MS: u64 = 4_000;
 
-/// Without this, a suspended broker, or a resource alarm that was not announced yet, would be noticed only when
-/// heartbeats are missing, and until then each request would use up a number.
+/// Without this, a suspended broker, or a resource alarm that was not announced yet, would be
+/// noticed only when heartbeats are missing, and until then each request would use up a number.
 pub(super) struct StallDetector {
     start: Instant,
     unconfirmed: AtomicUsize,

@@ -1,7 +1,7 @@
 //! Exchanges and queues. Declaring existing ones again changes nothing.
 //!
-//! Every queue is a quorum queue and sets all arguments explicitly. Otherwise defaults that differ between
-//! releases of RabbitMQ would decide whether messages can be lost.
+//! Every queue is a quorum queue and sets all arguments explicitly. Otherwise defaults that differ
+//! between releases of RabbitMQ would decide whether messages can be lost.
 
 use super::connection::describe;
 use super::message::text;
@@ -26,9 +26,11 @@ pub(super) const QUEUES: [&str; 6] = [
     DEAD,
 ];
 
-/// Far above the limit that applies first (`consumer::MAX_REDELIVERIES`), so that the limit of the broker is the last resort.
+/// Far above the limit that applies first (`consumer::MAX_REDELIVERIES`), so that the limit of the
+/// broker is the last resort.
 const DELIVERY_LIMIT: i64 = 1_000;
-/// How often a suspect is handed to a worker. At the next delivery it becomes a dead letter instead.
+/// How often a suspect is handed to a worker. At the next delivery it becomes a dead letter
+/// instead.
 pub(super) const SUSPECT_LIMIT: u32 = 3;
 /// So high because reading dead letters requeues them, which the broker counts too.
 const DEAD_LIMIT: i64 = 1_000_000;
@@ -52,8 +54,8 @@ impl TopologyProblem {
     }
 }
 
-/// Declares the exchanges, queues and bindings that do not exist yet. With `passive`, declares nothing, and fails if an
-/// exchange or a queue does not exist.
+/// Declares the exchanges, queues and bindings that do not exist yet. With `passive`, declares
+/// nothing, and fails if an exchange or a queue does not exist.
 pub(super) async fn declare(
     connection: &Connection,
     max_queue_bytes: u64,

@@ -1,6 +1,6 @@
-//! Checks exchanges and queues after each connect, and whenever something indicates that one is missing.
-//! Workers declare what is missing, also if it was deleted while they were running. The API only checks,
-//! and reports that it is not ready.
+//! Checks exchanges and queues after each connect, and whenever something indicates that one is
+//! missing. Workers declare what is missing, also if it was deleted while they were running. The
+//! API only checks, and reports that it is not ready.
 
 use super::connection::Link;
 use super::topology::{self, TopologyProblem};
@@ -29,7 +29,8 @@ pub(super) struct TopologyCheck {
     requested: Arc<Notify>,
     declares: Arc<AtomicBool>,
     max_queue_bytes: u64,
-    /// Held during a check, because RabbitMQ says that a queue exists while it is still starting it for another channel.
+    /// Held during a check, because RabbitMQ says that a queue exists while it is still starting it
+    /// for another channel.
     checking: Arc<Mutex<()>>,
 }
 
@@ -73,7 +74,8 @@ impl TopologyCheck {
         self.requested.notify_one();
     }
 
-    /// Reports that the broker returned a message: something counts as missing until the next check.
+    /// Reports that the broker returned a message: something counts as missing until the next
+    /// check.
     pub(super) fn report_missing_queue(&self) {
         let text = "a message was returned because there is no queue for it".to_owned();
         self.state
@@ -87,7 +89,8 @@ impl TopologyCheck {
         self.check_or_declare(connection, true).await
     }
 
-    /// Checks without declaring anything. If something is missing, a program that declares does so soon after.
+    /// Checks without declaring anything. If something is missing, a program that declares does so
+    /// soon after.
     pub(super) async fn check(&self, connection: &Connection) -> Result<(), TopologyProblem> {
         let checked = self.check_or_declare(connection, false).await;
         if checked.is_err() {

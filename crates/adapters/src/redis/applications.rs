@@ -1,18 +1,18 @@
 //! A cache of applications in Redis. Entries are kept for a minute.
 //!
-//! An entry must not outlive a change of its application, even if any process crashes at any time. So a
-//! change first removes the entry and blocks caching, and fails if it cannot. The block lasts longer
-//! than the change and every read of the store that began before it. If Redis restarts with an older copy
-//! of its data, the entries in it are not trusted, like the records of numbers.
+//! An entry must not outlive a change of its application, even if any process crashes at any time.
+//! So a change first removes the entry and blocks caching, and fails if it cannot. The block lasts
+//! longer than the change and every read of the store that began before it. If Redis restarts with
+//! an older copy of its data, the entries in it are not trusted, like the records of numbers.
 //!
-//! Each process relies for 50 ms on what it was sent, so that a busy one rarely asks. A change begins only after this
-//! time, when no process has an older copy any more.
+//! Each process relies for 50 ms on what it was sent, so that a busy one rarely asks. A change
+//! begins only after this time, when no process has an older copy any more.
 //!
-//! The entries do not grant access: they contain hashes of random keys, and the salt. The salt turns
-//! idempotency keys into uids and needs no protection: with it, one can at most check whether a guessed
-//! idempotency key belongs to a uid. Tokens can be secrets, so the Redis key contains only a hash
-//! of the token. Anyone with write access to this Redis can grant themselves access, just as they can
-//! break numbering, so only the system itself may have accounts on it.
+//! The entries do not grant access: they contain hashes of random keys, and the salt. The salt
+//! turns idempotency keys into uids and needs no protection: with it, one can at most check whether
+//! a guessed idempotency key belongs to a uid. Tokens can be secrets, so the Redis key contains
+//! only a hash of the token. Anyone with write access to this Redis can grant themselves access,
+//! just as they can break numbering, so only the system itself may have accounts on it.
 
 mod cached_application;
 
@@ -35,13 +35,14 @@ use tokio::time::{Instant, sleep};
 /// How long a process relies on an entry, counted from before it asked for it.
 const COPY_TTL: Duration = Duration::from_millis(50);
 const MAX_COPIES: usize = 10_000;
-/// How long an entry is kept. Also how long a revoked key may work in a process that still reaches the old primary after
-/// a failover.
+/// How long an entry is kept. Also how long a revoked key may work in a process that still reaches
+/// the old primary after a failover.
 const ENTRY_TTL_MS: u32 = 60 * 1_000;
-/// An application that was read from the store is cached only if reading it took no longer than this.
+/// An application that was read from the store is cached only if reading it took no longer than
+/// this.
 const MAX_READ_MS: u32 = 5_000;
-/// How long caching is blocked from the beginning of a change, and again from its end: longer than a
-/// change and a read of the store take together.
+/// How long caching is blocked from the beginning of a change, and again from its end: longer than
+/// a change and a read of the store take together.
 const INVALIDATION_MS: u32 = 120_000;
 
 static FIND: LazyLock<Script> =
@@ -51,8 +52,8 @@ static PUT: LazyLock<Script> =
 static INVALIDATE: LazyLock<Script> =
     LazyLock::new(|| Script::new(include_str!("applications/invalidate.lua")));
 
-/// `ApplicationRecords` that rarely reads the store. While Redis is unavailable, `find` always reads the store, and
-/// `invalidate` fails with `Unavailable`, so that keys cannot be changed.
+/// `ApplicationRecords` that rarely reads the store. While Redis is unavailable, `find` always
+/// reads the store, and `invalidate` fails with `Unavailable`, so that keys cannot be changed.
 pub struct CachedApplications {
     server: RedisServer,
     /// Looks applications up in Redis. The result is `None` if Redis is unavailable.

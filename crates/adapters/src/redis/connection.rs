@@ -1,8 +1,8 @@
 //! One connection to one server, opened when it is needed and replaced when it is lost.
 //!
-//! The driver's own `ConnectionManager` is not used: if the server refuses an attempt (it is still loading, has
-//! too many clients, or the password is wrong), the manager keeps that error forever. It also lets callers wait
-//! for its backoff.
+//! The driver's own `ConnectionManager` is not used: if the server refuses an attempt (it is still
+//! loading, has too many clients, or the password is wrong), the manager keeps that error forever.
+//! It also lets callers wait for its backoff.
 
 use super::PART;
 use ::redis::aio::MultiplexedConnection;
@@ -33,12 +33,14 @@ pub(super) struct Connection {
     /// The address without credentials, for errors.
     address: String,
     current: Mutex<Option<Current>>,
-    /// The caller that holds this lock connects. The others wait for it, and share the error if it fails.
+    /// The caller that holds this lock connects. The others wait for it, and share the error if it
+    /// fails.
     connecting: tokio::sync::Mutex<Option<(Instant, RedisError)>>,
     /// The number of connections that were opened.
     opened: AtomicU64,
     started: Instant,
-    /// The time of the next optional call, in milliseconds since `started`; 0 while Redis is available.
+    /// The time of the next optional call, in milliseconds since `started`; 0 while Redis is
+    /// available.
     next_optional_ms: AtomicU64,
 }
 
@@ -69,7 +71,8 @@ impl Connection {
         &self.address
     }
 
-    /// Whether an optional call should be sent. While Redis is unavailable, only one such call per second is.
+    /// Whether an optional call should be sent. While Redis is unavailable, only one such call per
+    /// second is.
     pub(super) fn allows_optional_call(&self) -> bool {
         let next = self.next_optional_ms.load(Ordering::Relaxed);
         let now = self.now_ms();
@@ -264,7 +267,8 @@ fn advice(error: &RedisError) -> &'static str {
 mod tests {
     use super::*;
 
-    /// A replica answers `MASTERDOWN` if it cannot reach its primary and has `replica-serve-stale-data no`.
+    /// A replica answers `MASTERDOWN` if it cannot reach its primary and has
+    /// `replica-serve-stale-data no`.
     #[test]
     fn after_a_failover_the_connection_to_the_old_primary_is_replaced() {
         for kind in [ServerErrorKind::ReadOnly, ServerErrorKind::MasterDown] {

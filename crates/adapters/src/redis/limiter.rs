@@ -1,8 +1,9 @@
 //! Rate limit buckets shared by all processes. While Redis is unavailable, each process applies
 //! its share of the limits.
 //!
-//! Most requests do not wait for Redis: a process allows a few on its own, and counts them there with the next request
-//! that asks. Limits are exceeded by at most 1/64 of a burst, and never on average.
+//! Most requests do not wait for Redis: a process allows a few on its own, and counts them there
+//! with the next request that asks. Limits are exceeded by at most 1/64 of a burst, and never on
+//! average.
 
 use super::RedisServer;
 use super::script::Script;
@@ -24,8 +25,9 @@ const MAX_KNOWN: usize = 10_000;
 
 static TAKE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("limiter/take.lua")));
 
-/// Buckets in Redis. They use Redis's clock, so that a process with a wrong clock neither exceeds the limits
-/// nor locks others out. While Redis is unavailable, each process applies its share of the limits.
+/// Buckets in Redis. They use Redis's clock, so that a process with a wrong clock neither exceeds
+/// the limits nor locks others out. While Redis is unavailable, each process applies its share of
+/// the limits.
 pub struct RedisLimiter {
     server: RedisServer,
     /// The result is `None` if Redis is unavailable.
@@ -62,7 +64,8 @@ struct Bucket {
     uncounted: u64,
 }
 
-/// A verdict as `take.lua` returns it: whether the request is allowed, and `fill_us` of `Verdict::new`.
+/// A verdict as `take.lua` returns it: whether the request is allowed, and `fill_us` of
+/// `Verdict::new`.
 type ScriptVerdict = (bool, i64);
 
 impl RedisLimiter {
@@ -118,7 +121,8 @@ impl RedisLimiter {
         Some(taken.into_iter().map(|(verdict, _)| verdict).collect())
     }
 
-    /// The buckets for a request to Redis, with their uncounted requests. Until it returns, all other requests ask too.
+    /// The buckets for a request to Redis, with their uncounted requests. Until it returns, all
+    /// other requests ask too.
     fn collect_uncounted(&self, key: &str, rates: &[(&str, Rate)]) -> Vec<Bucket> {
         let mut known = self.known.lock();
         let mut buckets = known.get_mut(key);

@@ -1,6 +1,7 @@
-//! Takes numbers from blocks that are reserved in SQL and handed out by scripts inside Redis (tests/models/fenced_numbers.rs).
-//! Only SQL decides which numbers are free. Each record in Redis contains the `fencing_token` with which it was written
-//! (`Script::fenced`), and a record with another one is not trusted.
+//! Takes numbers from blocks that are reserved in SQL and handed out by scripts inside Redis
+//! (tests/models/fenced_numbers.rs). Only SQL decides which numbers are free. Each record in Redis
+//! contains the `fencing_token` with which it was written (`Script::fenced`), and a record with
+//! another one is not trusted.
 
 mod answer;
 
@@ -29,12 +30,13 @@ const TAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
 /// How long `close` waits for reservations and settlements in progress.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long Redis may take to record how publishes ended, retries included. `close` waits long enough for the calls in
-/// progress and the next ones.
+/// How long Redis may take to record how publishes ended, retries included. `close` waits long
+/// enough for the calls in progress and the next ones.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a caller has the exclusive right to reserve the next block, in milliseconds.
 const LEASE_MS: u32 = 1_000;
-/// How long claims are kept, in milliseconds. After that, retries are recognized by the stored rows.
+/// How long claims are kept, in milliseconds. After that, retries are recognized by the stored
+/// rows.
 const KEEP_CLAIMS_MS: u32 = 24 * 60 * 60 * 1_000;
 /// How long deleted chats are remembered, in milliseconds. After that, the store is asked.
 const KEEP_DELETED_MS: u32 = 7 * 24 * 60 * 60 * 1_000;
@@ -47,12 +49,13 @@ static LAST: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("nu
 static SETTLE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/settle.lua")));
 static MARK: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/mark.lua")));
 
-/// Numbers shared by any number of processes. The age of claims and reservations is measured only by
-/// Redis's clock; `IdempotencyClaim::now` is ignored.
+/// Numbers shared by any number of processes. The age of claims and reservations is measured only
+/// by Redis's clock; `IdempotencyClaim::now` is ignored.
 pub struct RedisNumbers {
     shared: Arc<Shared>,
     allocations: Batcher<(Scope, Option<IdempotencyClaim>), Result<Answer>>,
-    /// Records how the publishes of claims ended: the key of the claim, its new state and its number.
+    /// Records how the publishes of claims ended: the key of the claim, its new state and its
+    /// number.
     settlements: Batcher<(String, &'static str, Number), ()>,
     /// Reservations and settlements in progress.
     tasks: TaskTracker,
@@ -69,7 +72,8 @@ struct Shared {
 
 impl RedisNumbers {
     /// `block`: how many numbers are reserved at a time, the same in all processes.
-    /// `publish_deadline`: the time after which the publish of a claimed number has certainly ended.
+    /// `publish_deadline`: the time after which the publish of a claimed number has certainly
+    /// ended.
     pub fn new(
         server: RedisServer,
         sequences: Arc<dyn Sequences>,
@@ -151,7 +155,8 @@ impl Shared {
         &self,
         requests: Vec<(Scope, Option<IdempotencyClaim>)>,
     ) -> Vec<Result<Answer>> {
-        // Requests without a claim for the same scope share an entry in the call, because their numbers are consecutive.
+        // Requests without a claim for the same scope share an entry in the call, because their
+        // numbers are consecutive.
         let entry = |(index, (scope, claim)): (usize, &(Scope, Option<IdempotencyClaim>))| {
             (*scope, claim.is_some().then_some(index))
         };
@@ -178,7 +183,8 @@ impl Shared {
                 }
             };
         }
-        // `run` may send the script twice. Then a claim gets the number of the first run again; other numbers are wasted.
+        // `run` may send the script twice. Then a claim gets the number of the first run again;
+        // other numbers are wasted.
         let answers: Vec<String> = match call.run(&self.server).await {
             Ok(answers) => answers,
             Err(error) => {
@@ -196,14 +202,16 @@ impl Shared {
             })
             .collect();
         let answer = |entry: usize| match answers.get_mut(entry) {
-            // If the block had fewer numbers than were requested, the rest of the requests ask again.
+            // If the block had fewer numbers than were requested, the rest of the requests ask
+            // again.
             Some(Some(answers)) => Ok(answers.next().unwrap_or(Answer::Wait)),
             Some(None) | None => Err(Error::internal("redis did not return a number")),
         };
         entry_of.into_iter().map(answer).collect()
     }
 
-    /// Retries, because until this is recorded, a repetition of the request is refused as in flight.
+    /// Retries, because until this is recorded, a repetition of the request is refused as in
+    /// flight.
     async fn settle(&self, settlements: Vec<(String, &'static str, Number)>) -> Vec<()> {
         let call = settlements
             .iter()
@@ -266,7 +274,8 @@ impl Numbers for RedisNumbers {
                         .await
                         .map_err(late)??;
                 }
-                // In each process, one caller per scope asks again. The others wait in line behind it.
+                // In each process, one caller per scope asks again. The others wait in line behind
+                // it.
                 Answer::Wait if turn.is_none() => {
                     turn = Some(
                         timeout_at(deadline, self.turns.wait(scope))
@@ -324,13 +333,15 @@ impl Numbers for RedisNumbers {
             .arg(kind(scope));
         match call.try_run(server).await {
             Some(Some(last)) => Ok(last),
-            // Redis has no block or is unavailable. No number beyond the last reserved block was given.
+            // Redis has no block or is unavailable. No number beyond the last reserved block was
+            // given.
             Some(None) | None => self.shared.sequences.high(scope).await,
         }
     }
 
-    /// Waits for reservations and settlements in progress, for five seconds at most; a block that is not installed
-    /// becomes a gap. Unused numbers are not given back, because other processes take numbers from the same block.
+    /// Waits for reservations and settlements in progress, for five seconds at most; a block that
+    /// is not installed becomes a gap. Unused numbers are not given back, because other processes
+    /// take numbers from the same block.
     async fn close(&self) -> Result<()> {
         self.tasks.close();
         if timeout(CLOSE_TIMEOUT, self.tasks.wait()).await.is_err() {

@@ -35,8 +35,8 @@ impl Call<'_> {
         self
     }
 
-    /// Runs the script, and repeats it once if the connection was lost, so that a restart of Redis causes no
-    /// error. Only for scripts that may take effect twice.
+    /// Runs the script, and repeats it once if the connection was lost, so that a restart of Redis
+    /// causes no error. Only for scripts that may take effect twice.
     pub(super) async fn run<T: FromRedisValue>(&self, server: &RedisServer) -> Result<T> {
         server.connection.run(true, &self.0).await
     }
@@ -46,7 +46,8 @@ impl Call<'_> {
         server.connection.run(false, &self.0).await
     }
 
-    /// Like `run`, for optional calls. `None` if Redis is unavailable, without a delay if that is already known.
+    /// Like `run`, for optional calls. `None` if Redis is unavailable, without a delay if that is
+    /// already known.
     pub(super) async fn try_run<T: FromRedisValue>(&self, server: &RedisServer) -> Option<T> {
         if server.connection.allows_optional_call() {
             self.run(server).await.ok()

@@ -24,8 +24,8 @@ fn application_columns() -> String {
     )
 }
 
-/// The columns that `quota_and_usage` reads from `applications a`. The usage does not include the ledger, which can contain
-/// an entry for each chat of the application.
+/// The columns that `quota_and_usage` reads from `applications a`. The usage does not include the
+/// ledger, which can contain an entry for each chat of the application.
 fn quota_columns() -> String {
     let total = |column| {
         format!(
@@ -151,8 +151,8 @@ impl ApplicationRecords for SqlStore {
 }
 
 impl SqlStore {
-    /// `created_at` and `app_id` of the last application before `start`, or `None` if no application comes
-    /// before it. Deleted applications keep their place.
+    /// `created_at` and `app_id` of the last application before `start`, or `None` if no
+    /// application comes before it. Deleted applications keep their place.
     async fn position_before(&self, start: ApplicationsStart) -> Result<Option<[i64; 2]>> {
         let select = "SELECT created_at, app_id FROM applications";
         let row = match start {
@@ -219,7 +219,8 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
     Ok(Creation::Created)
 }
 
-/// Locks the row of an application until the transaction ends; returns whether the application is live.
+/// Locks the row of an application until the transaction ends; returns whether the application is
+/// live.
 pub(super) async fn lock_application(
     tx: &mut Tx,
     tenant: TenantId,

@@ -106,7 +106,8 @@ impl ChangeLog for SqlStore {
         id: EventId,
         limit: usize,
     ) -> Result<Option<Vec<LoggedChange>>> {
-        // The first row has the change `id` itself, and the last one that `limit` changes after it. Rows can have many.
+        // The first row has the change `id` itself, and the last one that `limit` changes after it.
+        // Rows can have many.
         let sql = "SELECT first, last, mark, noted_at, items FROM changes WHERE app_id = ? AND last >= ? \
                    AND last <= COALESCE((SELECT MIN(last) FROM changes WHERE app_id = ? AND last >= ?), ?) \
                    ORDER BY last LIMIT ?";

@@ -1,8 +1,9 @@
 //! Writes the log of changes, and removes old ones. `change_log.rs` reads it.
 //!
-//! A transaction raises `feeds.last` of each application by the number of its changes. This locks the row until the commit,
-//! so the positions have no holes, and changes become visible in the order of their positions. With an AUTO_INCREMENT, a
-//! reader could see a change before an earlier one is committed, and would never return to that one.
+//! A transaction raises `feeds.last` of each application by the number of its changes. This locks
+//! the row until the commit, so the positions have no holes, and changes become visible in the
+//! order of their positions. With an AUTO_INCREMENT, a reader could see a change before an earlier
+//! one is committed, and would never return to that one.
 
 use super::decode::ColumnReader;
 use super::statement::{insert, insert_chunks, select_chunks};
@@ -13,7 +14,8 @@ use model::error::Result;
 use model::{AppId, Change, ChangeKind, Millis, Number, User, clock};
 use std::collections::BTreeMap;
 
-/// Must be the last thing that a transaction writes: until the commit, no other one can change these applications.
+/// Must be the last thing that a transaction writes: until the commit, no other one can change
+/// these applications.
 pub(super) async fn log_changes(tx: &mut Tx, changes: &BTreeMap<AppId, Vec<Change>>) -> Result<()> {
     if changes.is_empty() {
         return Ok(());
@@ -56,7 +58,8 @@ fn length(changes: &[Change]) -> i64 {
     i64::try_from(changes.len()).expect("a transaction has some thousands of changes")
 }
 
-/// `c7 e7.12 d7@YWRh`: chat 7 was created, its message 12 was edited, and a user has left it, whose name is in base64.
+/// `c7 e7.12 d7@YWRh`: chat 7 was created, its message 12 was edited, and a user has left it, whose
+/// name is in base64.
 fn encode_items(changes: &[Change]) -> String {
     let items: Vec<String> = changes
         .iter()
@@ -123,8 +126,9 @@ pub(super) async fn remove_changes(tx: &mut Tx, old: &BTreeMap<AppId, i64>) -> R
 }
 
 impl SqlStore {
-    /// The last position of each application among about `limit` entries that are followed by one written before `before`.
-    /// Until then, readers that have seen everything refer to the entry, and they may be away when the next one is written.
+    /// The last position of each application among about `limit` entries that are followed by one
+    /// written before `before`. Until then, readers that have seen everything refer to the entry,
+    /// and they may be away when the next one is written.
     pub(super) async fn old_changes(
         &self,
         limit: u32,

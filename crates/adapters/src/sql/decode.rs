@@ -32,7 +32,8 @@ pub(super) fn state_code(state: State) -> i64 {
     }
 }
 
-/// The columns `kind`, `app_id` and `chat_number` that identify a count in `counts` and `count_ledger`.
+/// The columns `kind`, `app_id` and `chat_number` that identify a count in `counts` and
+/// `count_ledger`.
 pub(super) fn counted_columns(counted: CountKey) -> (i64, i64, i64) {
     match counted {
         CountKey::ChatsOf(app) => (KIND_CHATS, app.get(), 0),

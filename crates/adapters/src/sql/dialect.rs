@@ -7,26 +7,28 @@ pub(super) struct Dialect {
     pub(super) begin_read: &'static str,
     /// Starts a transaction that may write.
     pub(super) begin_write: &'static str,
-    /// Appended to a SELECT: locks the rows for writing until the transaction ends. Empty in SQLite, where
-    /// a write transaction locks the whole database.
+    /// Appended to a SELECT: locks the rows for writing until the transaction ends. Empty in
+    /// SQLite, where a write transaction locks the whole database.
     pub(super) lock: &'static str,
-    /// Like `lock`, but a shared lock: other transactions may also take it, but none may change the rows.
+    /// Like `lock`, but a shared lock: other transactions may also take it, but none may change the
+    /// rows.
     pub(super) share_lock: &'static str,
     /// Like `lock`, but skips rows that another transaction has locked.
     pub(super) skip_locked: &'static str,
-    /// Appended to the name of a table: forces a lookup by primary key. A scan would also lock the rows it
-    /// passes, and wait for their locks.
+    /// Appended to the name of a table: forces a lookup by primary key. A scan would also lock the
+    /// rows it passes, and wait for their locks.
     pub(super) by_key: &'static str,
     /// Like `by_key`, but forces the index on `uid`.
     pub(super) by_uid: &'static str,
     /// A join that the database executes in the order in which the tables are written.
     pub(super) join_in_order: &'static str,
-    /// Appended to an INSERT into `counts`: if the count exists, adds the new `n` and `bytes` to it instead.
+    /// Appended to an INSERT into `counts`: if the count exists, adds the new `n` and `bytes` to it
+    /// instead.
     pub(super) or_add_to_count: &'static str,
     /// The same for an INSERT into `feeds` and its column `last`.
     pub(super) or_add_to_last: &'static str,
-    /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter limits
-    /// how many it deletes.
+    /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter
+    /// limits how many it deletes.
     pub(super) delete_some: fn(table: &str, primary_key: &str, condition: &str) -> String,
     /// Translates the error of a statement.
     pub(super) classify: fn(sqlx::Error) -> Error,

@@ -16,8 +16,8 @@ const COUNT_BYTES: usize = 40;
 
 /// Folds at most `limit` rows of the ledger; returns how many.
 ///
-/// Exactly the rows that were read are deleted: a row committed meanwhile with a smaller id would be
-/// lost to `DELETE .. WHERE id <= max`.
+/// Exactly the rows that were read are deleted: a row committed meanwhile with a smaller id would
+/// be lost to `DELETE .. WHERE id <= max`.
 pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
     let sql = format!(
         "SELECT id, n, bytes, kind, app_id, chat_number FROM count_ledger ORDER BY id LIMIT ?{}",
@@ -67,8 +67,8 @@ fn totals(sums: &[(CountKey, Count)]) -> BTreeMap<CountKey, Count> {
     totals
 }
 
-/// Deletes counts that have become 0, because purging searches for deleted chats that still have a count.
-/// `add_to_counts` has locked these rows, so no other transaction changes them.
+/// Deletes counts that have become 0, because purging searches for deleted chats that still have a
+/// count. `add_to_counts` has locked these rows, so no other transaction changes them.
 pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Result<()> {
     for keys in select_chunks(sums.iter().map(|(key, _)| *key)) {
         let sql = format!(
@@ -86,9 +86,9 @@ pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Res
     Ok(())
 }
 
-/// Deletes by id, although most ids are consecutive: for a range, the database would also look at the row
-/// after it, and wait for the transaction that is inserting that row. A range would save little anyway,
-/// because most of the time is spent on the rows themselves.
+/// Deletes by id, although most ids are consecutive: for a range, the database would also look at
+/// the row after it, and wait for the transaction that is inserting that row. A range would save
+/// little anyway, because most of the time is spent on the rows themselves.
 async fn delete_entries(tx: &mut Tx, ids: &[i64]) -> Result<()> {
     for chunk in ids.chunks(ROWS_PER_DELETE) {
         // A full chunk is one statement; a smaller one is split and padded like any list of keys.

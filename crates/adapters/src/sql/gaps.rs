@@ -33,8 +33,8 @@ impl SqlStore {
     }
 }
 
-/// Selects the stored numbers in a range, in ascending order: rows that are no stubs. `None` for revisions, which
-/// have no rows.
+/// Selects the stored numbers in a range, in ascending order: rows that are no stubs. `None` for
+/// revisions, which have no rows.
 pub(super) fn present_sql(scope: Scope) -> Option<&'static str> {
     match scope {
         Scope::Chats(_) => Some(
@@ -105,8 +105,8 @@ async fn set_marks(tx: &mut Tx, scope: Scope, seen: u64, now: Millis) -> Result<
     Ok(())
 }
 
-/// Every number up to the returned one is a row, an alias or a gap. `None` if the scope has no watermark yet. Locks
-/// the watermark until the transaction ends.
+/// Every number up to the returned one is a row, an alias or a gap. `None` if the scope has no
+/// watermark yet. Locks the watermark until the transaction ends.
 pub(super) async fn explained(tx: &mut Tx, scope: Scope) -> Result<Option<u64>> {
     let sql = format!(
         "SELECT explained FROM gap_watermarks WHERE scope = ?{}",
@@ -144,8 +144,8 @@ async fn explain(tx: &mut Tx, explanation: &Explanation) -> Result<()> {
         }
         Some(explained) => {
             let explained = explained.max(through);
-            // A `seen` above `explained` was set by another pass and is still to be explained, so it is
-            // kept. MySQL assigns from left to right, so `seen_at` comes before `seen`.
+            // A `seen` above `explained` was set by another pass and is still to be explained, so
+            // it is kept. MySQL assigns from left to right, so `seen_at` comes before `seen`.
             let sql = "UPDATE gap_watermarks SET explained = ?, \
                        seen_at = CASE WHEN seen > ? THEN seen_at END, \
                        seen = CASE WHEN seen > ? THEN seen END WHERE scope = ?";
@@ -209,7 +209,8 @@ pub(super) async fn trim_one(tx: &mut Tx, scope: Scope, from: Number) -> Result<
     Ok(stored.len() as u64)
 }
 
-/// The parts of `gap` that remain if the numbers in `stored`, which are ascending, are removed from it.
+/// The parts of `gap` that remain if the numbers in `stored`, which are ascending, are removed from
+/// it.
 fn remaining_parts(gap: &Gap, stored: &[u64]) -> Vec<Gap> {
     let mut rest = Vec::new();
     let mut from = gap.from.get();

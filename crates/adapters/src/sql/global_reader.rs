@@ -139,10 +139,10 @@ impl GlobalReader for SqlStore {
 }
 
 impl SqlStore {
-    /// Up to `limit` rows after `position`, ordered by `columns`: first the rows that equal `position` in
-    /// all but the last column, then those that equal it in one column less, and so on. Each statement is
-    /// one range scan along the key; a single condition with OR would read from the start of the table
-    /// every time. `from` ends with a condition.
+    /// Up to `limit` rows after `position`, ordered by `columns`: first the rows that equal
+    /// `position` in all but the last column, then those that equal it in one column less, and so
+    /// on. Each statement is one range scan along the key; a single condition with OR would read
+    /// from the start of the table every time. `from` ends with a condition.
     pub(super) async fn rows_after<const N: usize, K: Debug, T>(
         &self,
         list: &ListQuery<'_, K, T>,
@@ -209,15 +209,16 @@ fn index_write(row: &mut ColumnReader<'_>) -> Result<IndexWrite> {
     let (state, chat) = (row.state()?, row.state_of_chat()?);
     Ok(match (content, state) {
         (Some(content), State::Live) if chat == State::Live => IndexWrite::Put(IndexDocument {
-            // An edit of the content may arrive after a later one of the metadata, which leaves `rev` as it is.
+            // An edit of the content may arrive after a later one of the metadata, which leaves
+            // `rev` as it is.
             entry: entry(content_rev.next().get()),
             words: words(&content),
             author: author.as_deref().map(fold),
             created_at,
         }),
         (_, State::Deleted) => IndexWrite::Remove(entry(rev.next().get())),
-        // The row is still live, but its chat or application is deleted. Its index entry may already have
-        // this version, so the removal uses the next one.
+        // The row is still live, but its chat or application is deleted. Its index entry may
+        // already have this version, so the removal uses the next one.
         (_, State::Live) => IndexWrite::Remove(entry(rev.next().get() + 1)),
     })
 }

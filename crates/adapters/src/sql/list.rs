@@ -86,7 +86,8 @@ async fn read_together<K: Debug, T>(
     listed.collect()
 }
 
-/// Reads each row with a statement of its own: if a row is damaged, the statement that reads it fails as a whole.
+/// Reads each row with a statement of its own: if a row is damaged, the statement that reads it
+/// fails as a whole.
 async fn read_one_by_one<K: Debug, T>(
     session: &mut Session,
     list: &ListQuery<'_, K, T>,

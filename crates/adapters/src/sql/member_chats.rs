@@ -1,7 +1,7 @@
 //! Reads the chats of a user, with the last message and the number of unread ones.
 //!
-//! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of deleted messages, or of
-//! messages by the user alone, would make each list slow.
+//! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of
+//! deleted messages, or of messages by the user alone, would make each list slow.
 
 use super::Tx;
 use super::decode::{ColumnReader, LIVE};

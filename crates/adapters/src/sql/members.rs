@@ -109,7 +109,8 @@ impl Members for SqlStore {
 }
 
 async fn add(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-    // This delays the deletion of the application. A row that is added after a deletion would never be removed.
+    // This delays the deletion of the application. A row that is added after a deletion would never
+    // be removed.
     let lock = tx.dialect().share_lock;
     if !lock_application(tx, tenant, lock).await? {
         return Err(Error::NotFound);

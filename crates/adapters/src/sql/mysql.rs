@@ -1,8 +1,8 @@
 //! Opening the store on MySQL 8 and later, or MariaDB 10.6 and later.
 //!
-//! Connections are opened when the first statement needs them, so programs and servers may start in any
-//! order, and programs reconnect to a server that was down. Write transactions run at READ COMMITTED, where
-//! a search for missing rows locks no gaps. Pages are read from one snapshot.
+//! Connections are opened when the first statement needs them, so programs and servers may start in
+//! any order, and programs reconnect to a server that was down. Write transactions run at READ
+//! COMMITTED, where a search for missing rows locks no gaps. Pages are read from one snapshot.
 
 mod errors;
 mod exclusive;
@@ -29,8 +29,8 @@ use std::time::Duration;
 pub struct MysqlSettings {
     /// `mysql://user:password@host:port/database`.
     pub endpoint: Endpoint,
-    /// The file that `endpoint.trust.ca_pem` was read from: sqlx accepts only a file, and reads it for each
-    /// connection.
+    /// The file that `endpoint.trust.ca_pem` was read from: sqlx accepts only a file, and reads it
+    /// for each connection.
     pub ca_file: Option<PathBuf>,
     /// The maximum number of connections.
     pub connections: u32,
@@ -39,8 +39,9 @@ pub struct MysqlSettings {
 /// Executed on every new connection.
 ///
 /// Lock timeouts are short: a statement that waits longer fails with `Busy` and can be retried.
-/// `PIPES_AS_CONCAT` makes `||` concatenate strings, as in SQLite. `wait_timeout` ends the transaction of a process that
-/// was suspended: its lock in `feeds` would stop every other writer of the application.
+/// `PIPES_AS_CONCAT` makes `||` concatenate strings, as in SQLite. `wait_timeout` ends the
+/// transaction of a process that was suspended: its lock in `feeds` would stop every other writer
+/// of the application.
 const BEGIN_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
     SET SESSION sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION,\
     ONLY_FULL_GROUP_BY,PIPES_AS_CONCAT', innodb_lock_wait_timeout = 5, lock_wait_timeout = 10, \
@@ -70,13 +71,16 @@ const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection that was idle for longer is tested with a ping before it is used.
 const PING_AFTER_IDLE: Duration = Duration::from_secs(1);
-/// Without an answer to the ping, the connection is replaced. A failover can drop all connections silently.
+/// Without an answer to the ping, the connection is replaced. A failover can drop all connections
+/// silently.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Idle connections are closed after one to two times this, before the server closes them (`wait_timeout`).
+/// Idle connections are closed after one to two times this, before the server closes them
+/// (`wait_timeout`).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Opens the store without connecting, so it works even if the server is unavailable. `Invalid` for a wrong address.
+/// Opens the store without connecting, so it works even if the server is unavailable. `Invalid` for
+/// a wrong address.
 pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
     let pool = AnyPoolOptions::new()
         .max_connections(settings.connections)
@@ -126,9 +130,10 @@ async fn probe(options: Arc<AnyConnectOptions>, callers: usize) -> Vec<Result<()
     (0..callers).map(copy).collect()
 }
 
-/// The address with the TLS parameters of sqlx. Without `trust.plaintext` the certificate and host name of
-/// the server are always verified, even if the address has a weaker `ssl-mode`. With `trust.plaintext` the `ssl-mode` in the
-/// address applies; its default is PREFERRED: TLS if the server offers it, without verification.
+/// The address with the TLS parameters of sqlx. Without `trust.plaintext` the certificate and host
+/// name of the server are always verified, even if the address has a weaker `ssl-mode`. With
+/// `trust.plaintext` the `ssl-mode` in the address applies; its default is PREFERRED: TLS if the
+/// server offers it, without verification.
 fn options(settings: &MysqlSettings) -> Result<AnyConnectOptions> {
     let MysqlSettings {
         endpoint, ca_file, ..

@@ -1,11 +1,11 @@
-//! `Numbers` with one transaction per number (`CHAT_NUMBERING=mysql`): needs no Redis and leaves no unused
-//! blocks, but each number costs a commit instead of a call to Redis.
+//! `Numbers` with one transaction per number (`CHAT_NUMBERING=mysql`): needs no Redis and leaves no
+//! unused blocks, but each number costs a commit instead of a call to Redis.
 //!
-//! Whether a chat exists is read from its row, so all processes agree. Only between the confirm of a new
-//! chat and the commit of its row does this process rely on a mark in its memory; other processes answer
-//! "not stored yet" during that time. Claims are also kept only in this process. That is safe, because the
-//! stored row decides what an idempotency key means: if two processes take a number for the same uid at the
-//! same time, the result is one row and an alias.
+//! Whether a chat exists is read from its row, so all processes agree. Only between the confirm of
+//! a new chat and the commit of its row does this process rely on a mark in its memory; other
+//! processes answer "not stored yet" during that time. Claims are also kept only in this process.
+//! That is safe, because the stored row decides what an idempotency key means: if two processes
+//! take a number for the same uid at the same time, the result is one row and an alias.
 
 use super::SqlStore;
 use super::sequences::next_number;
@@ -102,7 +102,8 @@ impl Numbers for SqlNumbers {
         }
     }
 
-    /// Removes the mark of a live chat: from now on only its row decides, which is read for each number.
+    /// Removes the mark of a live chat: from now on only its row decides, which is read for each
+    /// number.
     async fn begin_deletion(&self, chat: ChatKey) -> Result<()> {
         let mut marks = self.marks.lock();
         if marks.get(&chat) == Some(&State::Live) {

@@ -1,4 +1,5 @@
-//! Takes a connection from a pool. While a caller waits, a probe checks that the server accepts connections.
+//! Takes a connection from a pool. While a caller waits, a probe checks that the server accepts
+//! connections.
 //!
 //! A pool reports the same timeout whether the server is down, slow, or all connections are in use.
 
@@ -12,7 +13,8 @@ use std::time::Duration;
 
 /// How long a caller waits for a connection to a server, including the login.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
-/// After this time without a connection, the server is probed. If it refuses the probe, the caller waits no longer.
+/// After this time without a connection, the server is probed. If it refuses the probe, the caller
+/// waits no longer.
 pub(super) const PROBE_DELAY: Duration = Duration::from_secs(2);
 
 impl Backend {
@@ -21,7 +23,8 @@ impl Backend {
         Box::pin(async { Ok(Session::new(self.acquire(pool).await?, self.clone())) })
     }
 
-    /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does not answer.
+    /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does
+    /// not answer.
     pub(super) async fn acquire(&self, pool: &AnyPool) -> Result<PoolConnection<Any>> {
         let Some(probe) = &self.probe else {
             return pool.acquire().await.map_err(|error| self.error(error));

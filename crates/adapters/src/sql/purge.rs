@@ -1,6 +1,6 @@
-//! Purges the contents of deleted chats and applications: first clears the rows, and later deletes all rows
-//! of an application that was deleted a while ago. Also removes old keys that are not valid any more, and the results of
-//! conditions that were checked long ago.
+//! Purges the contents of deleted chats and applications: first clears the rows, and later deletes
+//! all rows of an application that was deleted a while ago. Also removes old keys that are not
+//! valid any more, and the results of conditions that were checked long ago.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
@@ -18,9 +18,9 @@ const BY_COUNTED: &str = "kind IN (0, 1, 2) AND app_id = ?";
 /// A scope starts with the application's id and a colon; ';' follows ':' in ASCII.
 const BY_SCOPE: &str = "scope >= ? AND scope < ?";
 
-/// Every table with rows that belong to an application, except `applications`: name, primary key, and the
-/// condition that selects these rows. `remove` empties them in this order, and finds the application by its
-/// rows in the last two.
+/// Every table with rows that belong to an application, except `applications`: name, primary key,
+/// and the condition that selects these rows. `remove` empties them in this order, and finds the
+/// application by its rows in the last two.
 const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 15] = [
     ("preconditions", "app_id, chat_number, rev", BY_APP),
     ("messages", "app_id, chat_number, number", BY_APP),
@@ -40,9 +40,9 @@ const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 15] = [
 ];
 
 impl SqlStore {
-    /// Deleted chats that still have live messages. Counts are exact, so each of them has a row in `counts`
-    /// or `count_ledger`. A chat that was purged but not folded yet has one too, hence the check for live
-    /// messages.
+    /// Deleted chats that still have live messages. Counts are exact, so each of them has a row in
+    /// `counts` or `count_ledger`. A chat that was purged but not folded yet has one too, hence the
+    /// check for live messages.
     pub(super) async fn deleted_chats_with_messages(
         &self,
         limit: u32,
@@ -56,9 +56,9 @@ impl SqlStore {
                  AND m.state = {LIVE} AND m.uid IS NOT NULL)"
             )
         };
-        // Each join starts from the smaller table: there are more counts than deleted chats, but fewer
-        // ledger rows. EXISTS refers to the table that is joined last, so that it is not evaluated for
-        // every deleted chat.
+        // Each join starts from the smaller table: there are more counts than deleted chats, but
+        // fewer ledger rows. EXISTS refers to the table that is joined last, so that it is not
+        // evaluated for every deleted chat.
         let statements = [
             format!(
                 "SELECT DISTINCT c.app_id, c.number FROM chats c {join} counts k ON {same_chat} \
@@ -92,8 +92,8 @@ impl SqlStore {
     }
 }
 
-/// Selects live chats of deleted applications. The join order is fixed, because there are many live chats
-/// and this runs every second.
+/// Selects live chats of deleted applications. The join order is fixed, because there are many live
+/// chats and this runs every second.
 pub(super) fn orphans_sql(join: &str) -> String {
     format!(
         "SELECT c.app_id, c.number FROM applications a {join} chats c \
@@ -101,8 +101,8 @@ pub(super) fn orphans_sql(join: &str) -> String {
     )
 }
 
-/// Purges the live chats of deleted applications, then `messages`. The messages of the chats purged here
-/// follow in a later call, after `to_purge` has found them.
+/// Purges the live chats of deleted applications, then `messages`. The messages of the chats purged
+/// here follow in a later call, after `to_purge` has found them.
 pub(super) async fn purge(
     tx: &mut Tx,
     messages: &[MessageKey],
@@ -134,8 +134,8 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
     let orphans: BTreeSet<ChatKey> = orphans.collect::<Result<_>>()?;
     let mut rows = Vec::with_capacity(orphans.len());
     for chunk in select_chunks(orphans) {
-        // Locks only the rows found above, and checks them again: another process may have purged them in
-        // the meantime.
+        // Locks only the rows found above, and checks them again: another process may have purged
+        // them in the meantime.
         let sql = format!(
             "SELECT app_id, number, CASE WHEN uid IS NULL THEN 0 ELSE 1 END, \
              CAST(CASE WHEN uid IS NULL THEN 0 ELSE {} END AS SIGNED INTEGER) FROM chats{} \
@@ -182,7 +182,8 @@ async fn purge_messages(
     let mut keys = Vec::with_capacity(numbers.len());
     let mut purged = Count::default();
     for numbers in select_chunks(numbers) {
-        // Locks the rows and checks them again: another process may have purged them in the meantime.
+        // Locks the rows and checks them again: another process may have purged them in the
+        // meantime.
         let sql = format!(
             "SELECT app_id, chat_number, number, 1, CAST({} AS SIGNED INTEGER) FROM messages \
              WHERE app_id = ? AND chat_number = ? AND number IN ({}) AND state = {LIVE} AND uid IS NOT NULL{}",
@@ -217,11 +218,11 @@ async fn purge_messages(
     Ok(keys)
 }
 
-/// Deletes up to `limit` rows of an application that was deleted before `before` and has no live rows left.
-/// The row in `applications` stays as a tombstone. Returns the number of deleted rows.
+/// Deletes up to `limit` rows of an application that was deleted before `before` and has no live
+/// rows left. The row in `applications` stays as a tombstone. Returns the number of deleted rows.
 ///
-/// An application that never stored a chat and whose last key was removed by `remove_old` is not found. It can only
-/// leave the numbers of chats that were never stored.
+/// An application that never stored a chat and whose last key was removed by `remove_old` is not
+/// found. It can only leave the numbers of chats that were never stored.
 pub(super) async fn remove(tx: &mut Tx, limit: u32, before: Millis) -> Result<u32> {
     let sql = format!(
         "SELECT a.app_id FROM applications a WHERE a.state = {DELETED} AND a.updated_at < ? \
@@ -251,8 +252,9 @@ pub(super) async fn remove(tx: &mut Tx, limit: u32, before: Millis) -> Result<u3
     Ok(limit - left)
 }
 
-/// Deletes up to `limit` rows: keys that were revoked or expired before `before`, and results of conditions that were
-/// checked before it. Each condition has its own statement, and thereby its index.
+/// Deletes up to `limit` rows: keys that were revoked or expired before `before`, and results of
+/// conditions that were checked before it. Each condition has its own statement, and thereby its
+/// index.
 pub(super) async fn remove_old(tx: &mut Tx, limit: u32, before: Millis) -> Result<u32> {
     let mut left = limit;
     for (table, primary_key, condition) in [

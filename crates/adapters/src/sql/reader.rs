@@ -1,4 +1,5 @@
-//! `Reader`: what one tenant can read. A row is visible only if its chat and application are live too.
+//! `Reader`: what one tenant can read. A row is visible only if its chat and application are live
+//! too.
 
 use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
 use super::keys::{MESSAGE_KEY, PRECONDITION_KEY};
@@ -18,7 +19,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// An SQL expression for the exact count in one snapshot: `counts` plus the ledger rows not folded yet.
+/// An SQL expression for the exact count in one snapshot: `counts` plus the ledger rows not folded
+/// yet.
 pub(super) fn count_expression(kind: i64, app: &str, chat: &str) -> String {
     exact_sum("n", kind, app, chat)
 }
@@ -32,7 +34,8 @@ pub(super) fn exact_sum(column: &str, kind: i64, app: &str, chat: &str) -> Strin
     )
 }
 
-/// The columns of `chats c` that a reader sees: those that `ColumnReader::chat_row` reads, and the number of messages.
+/// The columns of `chats c` that a reader sees: those that `ColumnReader::chat_row` reads, and the
+/// number of messages.
 pub(super) fn chat_columns() -> String {
     format!(
         "{}, {}",
@@ -206,7 +209,8 @@ impl Reader for SqlStore {
     }
 }
 
-/// Other requests wait for a look-up of uids, so a connection that does not respond must not delay it for long.
+/// Other requests wait for a look-up of uids, so a connection that does not respond must not delay
+/// it for long.
 const UID_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Finds the messages with these uids. Returns a result for each, in their order.
@@ -262,7 +266,8 @@ fn chat_state_sql() -> String {
 }
 
 impl SqlStore {
-    /// Adds the keys to the conditions of `sql`, which selects from `messages m`, and decodes the rows.
+    /// Adds the keys to the conditions of `sql`, which selects from `messages m`, and decodes the
+    /// rows.
     pub(super) async fn messages_with_keys<T>(
         &self,
         sql: &str,
@@ -284,7 +289,8 @@ impl SqlStore {
                     for key in chunk {
                         let row = read(&[key]).await;
                         if row.is_err() {
-                            // Only a row whose key can be read is damaged. Otherwise the database does not work.
+                            // Only a row whose key can be read is damaged. Otherwise the database
+                            // does not work.
                             let sql = format!("SELECT number FROM messages WHERE {MESSAGE_KEY}");
                             self.fetch_optional(sql, key).await?;
                         }

@@ -1,5 +1,5 @@
-//! Continues every sequence far higher after the database was restored from a backup, because the numbers
-//! that were taken since the backup are not known. Webhooks start again.
+//! Continues every sequence far higher after the database was restored from a backup, because the
+//! numbers that were taken since the backup are not known. Webhooks start again.
 
 use super::Tx;
 use super::decode::ColumnReader;
@@ -13,8 +13,8 @@ const LAST_CHANGE: &str = "SELECT MAX(at) FROM (SELECT MAX(updated_at) AS at FRO
 
 /// Sequences jump by at least this much after a restore.
 const MIN_JUMP: i64 = 1_000_000;
-/// And by this much more for each second since the backup, so that the numbers of an earlier restore of the
-/// same backup are not given again.
+/// And by this much more for each second since the backup, so that the numbers of an earlier
+/// restore of the same backup are not given again.
 const JUMP_PER_SECOND: i64 = 1_000;
 
 /// Selects where a sequence without a row starts: 0 or NULL, unless it belongs to something older
@@ -42,8 +42,9 @@ pub struct RaisedSequences {
     pub by: i64,
 }
 
-/// Raises every sequence and records the jumps. A scope whose first number was taken after the backup has no sequence in
-/// it, or is still in a queue: `lost_numbers` finds out where it continues.
+/// Raises every sequence and records the jumps. A scope whose first number was taken after the
+/// backup has no sequence in it, or is still in a queue: `lost_numbers` finds out where it
+/// continues.
 pub(super) async fn raise_every_sequence(tx: &mut Tx, now: Millis) -> Result<RaisedSequences> {
     let last_change = match tx.fetch_optional(LAST_CHANGE, ()).await? {
         Some(row) => ColumnReader::over(&row).get::<Option<i64>>()?,
@@ -55,8 +56,8 @@ pub(super) async fn raise_every_sequence(tx: &mut Tx, now: Millis) -> Result<Rai
     tx.run(sql, by).await?;
     let raise = "UPDATE sequences SET hi = hi + ?";
     let scopes = tx.run(raise, by).await?;
-    // Receivers may know changes that are lost now, and would ignore new ones at the same positions. No log contains the
-    // raised position, so each receiver gets a `reset`.
+    // Receivers may know changes that are lost now, and would ignore new ones at the same
+    // positions. No log contains the raised position, so each receiver gets a `reset`.
     let sql = "UPDATE webhooks SET last = last + ?, lease = lease + 1";
     tx.run(sql, by).await?;
     let sql = insert("restores", &["restored_at", "raised_by"], 1);

@@ -1,9 +1,9 @@
 //! Whether this program can use the schema of the database.
 //!
-//! `schema_info` contains the version of the schema and the oldest program version that can still use it
-//! (`readable_from`). A program therefore runs on its own schema version and on newer ones that still
-//! support it. During a rollout, a migration that only adds runs before the programs are replaced, and one
-//! that removes something runs after them.
+//! `schema_info` contains the version of the schema and the oldest program version that can still
+//! use it (`readable_from`). A program therefore runs on its own schema version and on newer ones
+//! that still support it. During a rollout, a migration that only adds runs before the programs are
+//! replaced, and one that removes something runs after them.
 
 use super::SqlStore;
 use super::decode::ColumnReader;

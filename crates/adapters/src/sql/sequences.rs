@@ -1,4 +1,5 @@
-//! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound to.
+//! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound
+//! to.
 
 use super::decode::{ColumnReader, damaged, stored_request};
 use super::restore::lost_numbers;
@@ -42,8 +43,8 @@ impl Sequences for SqlStore {
     }
 }
 
-/// Reserves in the order of the scopes, so that concurrent reservations do not deadlock. The blocks are
-/// returned in the order of `requests`.
+/// Reserves in the order of the scopes, so that concurrent reservations do not deadlock. The blocks
+/// are returned in the order of `requests`.
 async fn reserve_all(tx: &mut Tx, requests: &[BlockRequest]) -> Result<Vec<Block>> {
     let mut in_order: Vec<usize> = (0..requests.len()).collect();
     in_order.sort_by_key(|index| requests[*index].scope.key());
@@ -107,7 +108,8 @@ fn read_lost_numbers(row: Option<AnyRow>) -> Result<u64> {
 }
 
 async fn mark_jump(tx: &mut Tx, scope: Scope, at: u64) -> Result<()> {
-    // This transaction has locked the sequence of the scope, so no other one can mark the same jump.
+    // This transaction has locked the sequence of the scope, so no other one can mark the same
+    // jump.
     let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at = ?";
     if tx.fetch_optional(sql, (scope, at)).await?.is_none() {
         tx.run(insert("number_jumps", &["scope", "at"], 1), (scope, at))
@@ -136,8 +138,8 @@ async fn bind_chat(
     number: Number,
     fingerprint: Fingerprint,
 ) -> Result<StoredRequest> {
-    // No lock is needed: a binding never changes, and if two transactions bind the same uid, one of them
-    // fails with `Conflict`.
+    // No lock is needed: a binding never changes, and if two transactions bind the same uid, one of
+    // them fails with `Conflict`.
     let sql = "SELECT number, number, fingerprint FROM chat_keys WHERE uid = ? AND app_id = ?";
     let bound = tx.fetch_optional(sql, (uid, tenant)).await?;
     if let Some(row) = bound {

@@ -1,7 +1,8 @@
 //! Opening the store on SQLite: one writer, several readers, a write-ahead log, durable commits.
 //!
-//! `synchronous = FULL` in WAL mode syncs the log at every commit, so a committed row survives power
-//! loss (<https://www.sqlite.org/pragma.html#pragma_synchronous>). Commits of one batch share one sync.
+//! `synchronous = FULL` in WAL mode syncs the log at every commit, so a committed row survives
+//! power loss (<https://www.sqlite.org/pragma.html#pragma_synchronous>). Commits of one batch share
+//! one sync.
 
 mod dialect;
 
@@ -25,8 +26,8 @@ const READERS: u32 = 4;
 /// The `user_version` of a backup from which no program has started yet.
 const BACKUP_VERSION: i64 = 1;
 
-/// Opens the database, creates it if it is missing, and updates its tables. Only one process may have it
-/// open for writing; the caller holds a lock that ensures this.
+/// Opens the database, creates it if it is missing, and updates its tables. Only one process may
+/// have it open for writing; the caller holds a lock that ensures this.
 ///
 /// `max_pages` limits the size of the file, for tests of a full disk.
 pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore> {
@@ -59,7 +60,8 @@ async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Res
         let problem = format!("cannot open {}: {error}", file.display());
         Error::unavailable("database", problem)
     };
-    // The pool retries until it times out, and then does not report the cause. This first connection does.
+    // The pool retries until it times out, and then does not report the cause. This first
+    // connection does.
     let mut first = AnyConnection::connect_with(&options)
         .await
         .map_err(cannot_open)?;
@@ -109,8 +111,8 @@ async fn migrate(pool: &AnyPool) -> Result<()> {
 }
 
 impl SqlStore {
-    /// A backup does not contain the numbers that were taken after it was made. The first start from a
-    /// backup therefore continues all sequences far higher.
+    /// A backup does not contain the numbers that were taken after it was made. The first start
+    /// from a backup therefore continues all sequences far higher.
     async fn raise_sequences_after_restore(&self) -> Result<()> {
         let raised = self.write(raise_sequences_of_backup).await?;
         if let Some(RaisedSequences { scopes, by }) = raised {
@@ -148,9 +150,9 @@ async fn raise_sequences_of_backup(tx: &mut super::Tx) -> Result<Option<RaisedSe
     Ok(Some(raised))
 }
 
-/// Writes a consistent copy of the database `file` to `target`, while other connections read and write. The
-/// copy is marked, so that a program that starts from it gives no number twice. Does not overwrite an
-/// existing file.
+/// Writes a consistent copy of the database `file` to `target`, while other connections read and
+/// write. The copy is marked, so that a program that starts from it gives no number twice. Does not
+/// overwrite an existing file.
 pub async fn backup(file: &Path, target: &Path) -> Result<()> {
     sqlx::any::install_default_drivers();
     if target.exists() {
@@ -201,7 +203,8 @@ async fn finish(partial: &Path, target: &Path) -> Result<()> {
         .map_err(|error| Error::unavailable("backup", error))
 }
 
-/// Creates an empty file that only its owner can read, and that SQLite fills: a backup contains every message.
+/// Creates an empty file that only its owner can read, and that SQLite fills: a backup contains
+/// every message.
 fn create_private(partial: &Path) -> Result<()> {
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create_new(true);

@@ -1,16 +1,16 @@
-//! Builds statements of few different sizes, so that each is prepared only once: 1, 4, 16, 32, 64 or 256
-//! rows, and at most 12 KB of bound values (larger statements wait for an acknowledgement on every TLS
-//! record).
+//! Builds statements of few different sizes, so that each is prepared only once: 1, 4, 16, 32, 64
+//! or 256 rows, and at most 12 KB of bound values (larger statements wait for an acknowledgement on
+//! every TLS record).
 
-/// The numbers of rows that a statement may have, largest first. 32 messages of a hundred characters fit
-/// into `MAX_BYTES`, or 256 keys.
+/// The numbers of rows that a statement may have, largest first. 32 messages of a hundred
+/// characters fit into `MAX_BYTES`, or 256 keys.
 const SIZES: [usize; 6] = [256, 64, 32, 16, 4, 1];
 /// Up to this many keys are padded to the next size; more are split.
 const MAX_PADDED: usize = 64;
 const MAX_BYTES: usize = 12 * 1024;
 
-/// Splits rows for INSERTs: each chunk has exactly one of `SIZES` rows. A row above `MAX_BYTES` gets a
-/// chunk of its own.
+/// Splits rows for INSERTs: each chunk has exactly one of `SIZES` rows. A row above `MAX_BYTES`
+/// gets a chunk of its own.
 pub(super) fn insert_chunks<T>(mut rows: &[T], bytes: impl Fn(&T) -> usize) -> Vec<&[T]> {
     let mut chunks = Vec::new();
     while !rows.is_empty() {
@@ -34,8 +34,8 @@ pub(super) fn insert_chunks<T>(mut rows: &[T], bytes: impl Fn(&T) -> usize) -> V
     chunks
 }
 
-/// Splits keys for SELECTs: each chunk has one of `SIZES` keys. The last chunk is padded by repeating its
-/// last key, which does not change the result.
+/// Splits keys for SELECTs: each chunk has one of `SIZES` keys. The last chunk is padded by
+/// repeating its last key, which does not change the result.
 pub(super) fn select_chunks<T: Copy>(keys: impl IntoIterator<Item = T>) -> Vec<Vec<T>> {
     let mut keys: Vec<T> = keys.into_iter().collect();
     let mut chunks = Vec::new();
@@ -66,8 +66,8 @@ pub(super) fn insert(table: &str, columns: &[&str], rows: usize) -> String {
 
 /// `condition OR condition OR ..`: works the same in every dialect, unlike lists of row values.
 ///
-/// Further tables must be joined with `Dialect::join_in_order`. Otherwise, with many conditions, SQLite
-/// starts from the other table and reads every row of the first.
+/// Further tables must be joined with `Dialect::join_in_order`. Otherwise, with many conditions,
+/// SQLite starts from the other table and reads every row of the first.
 pub(super) fn any_of(condition: &str, times: usize) -> String {
     vec![format!("({condition})"); times].join(" OR ")
 }

@@ -1,8 +1,9 @@
 //! A pooled connection (`Session`), and a transaction on it (`Tx`).
 //!
-//! A connection whose last statement or transaction may not have ended (a dropped future, a timeout, a
-//! failed rollback) is closed instead of being returned to the pool. Its next user would otherwise read the
-//! answer to another statement or an old snapshot, or write into a transaction that is not its own.
+//! A connection whose last statement or transaction may not have ended (a dropped future, a
+//! timeout, a failed rollback) is closed instead of being returned to the pool. Its next user would
+//! otherwise read the answer to another statement or an old snapshot, or write into a transaction
+//! that is not its own.
 
 use super::Backend;
 use super::bind::Bind;
@@ -159,8 +160,8 @@ impl Tx {
         }
     }
 
-    /// Also ends transactions that only read. If the database has already rolled back on its own, ROLLBACK
-    /// fails, and the connection is closed.
+    /// Also ends transactions that only read. If the database has already rolled back on its own,
+    /// ROLLBACK fails, and the connection is closed.
     pub(super) async fn rollback(&mut self) {
         let done = with_timeout(ROLLBACK_TIMEOUT, self.session.conn.execute("ROLLBACK")).await;
         self.session.idle = done.is_ok();

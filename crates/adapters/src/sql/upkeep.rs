@@ -1,5 +1,5 @@
-//! `Upkeep`: this file audits and repairs counts, and reads the ledger of gaps. `fold.rs`, `purge.rs`, `gaps.rs` and
-//! `changes.rs` write the rest.
+//! `Upkeep`: this file audits and repairs counts, and reads the ledger of gaps. `fold.rs`,
+//! `purge.rs`, `gaps.rs` and `changes.rs` write the rest.
 
 use super::changes::remove_changes;
 use super::decode::{ColumnReader, LIVE, counted_columns, damaged};
@@ -36,8 +36,8 @@ impl Upkeep for SqlStore {
     }
 
     async fn purge(&self, messages: &[MessageKey], limit: u32, now: Millis) -> Result<Purged> {
-        // Usually there is nothing to purge. This is checked outside a write transaction, so that writers
-        // are not blocked.
+        // Usually there is nothing to purge. This is checked outside a write transaction, so that
+        // writers are not blocked.
         let join = self.backend.dialect.join_in_order;
         let orphans = self.fetch_all(orphans_sql(join), 1_i64).await?;
         if orphans.is_empty() && messages.is_empty() {
@@ -57,7 +57,8 @@ impl Upkeep for SqlStore {
     }
 
     async fn remove_changes(&self, limit: u32, before: Millis) -> Result<u32> {
-        // Usually there is nothing to remove. This is checked outside a write transaction, so that writers are not blocked.
+        // Usually there is nothing to remove. This is checked outside a write transaction, so that
+        // writers are not blocked.
         let old = self.old_changes(limit, before).await?;
         if old.is_empty() {
             return Ok(0);
@@ -144,8 +145,8 @@ impl Upkeep for SqlStore {
         let mut trimmed = 0;
         let (mut scope, mut lo) = (String::new(), -1);
         loop {
-            // Usually nothing has been stored in a gap. This is checked outside a write transaction, so
-            // that writers are not blocked.
+            // Usually nothing has been stored in a gap. This is checked outside a write
+            // transaction, so that writers are not blocked.
             let gaps = self.gaps_after(&scope, lo).await?;
             let Some((last, gap)) = gaps.last() else {
                 return Ok(trimmed);
@@ -164,8 +165,8 @@ impl Upkeep for SqlStore {
 }
 
 impl SqlStore {
-    /// The counts after `after`: first the chats of each live application, then the messages of each chat, then the total of
-    /// each live application.
+    /// The counts after `after`: first the chats of each live application, then the messages of
+    /// each chat, then the total of each live application.
     async fn counted_after(&self, after: Option<CountKey>, limit: u32) -> Result<Vec<CountKey>> {
         let mut found = Vec::new();
         let limit = i64::from(limit);
@@ -207,8 +208,8 @@ impl SqlStore {
     }
 }
 
-/// Counts the live rows, and selects the stored count in the same statement, so both come from one snapshot. A total is
-/// compared with the counts that it adds up.
+/// Counts the live rows, and selects the stored count in the same statement, so both come from one
+/// snapshot. A total is compared with the counts that it adds up.
 fn rows_and_count_sql(counted: CountKey) -> String {
     let live = format!("state = {LIVE} AND uid IS NOT NULL");
     let (n, bytes, from) = match counted {
@@ -254,9 +255,11 @@ fn drift(counted: CountKey, row: Option<AnyRow>) -> Result<Option<Drift>> {
     Ok((rows != recorded).then_some(drift))
 }
 
-/// Compares again and adds the current difference, so that repairing the same count twice is harmless.
+/// Compares again and adds the current difference, so that repairing the same count twice is
+/// harmless.
 async fn repair(tx: &mut Tx, counted: CountKey) -> Result<()> {
-    // This locks the count. A concurrent repair waits here, and then sees the count that this one has corrected.
+    // This locks the count. A concurrent repair waits here, and then sees the count that this one
+    // has corrected.
     let unchanged = [(counted, Count::default())];
     add_to_counts(tx, &unchanged).await?;
     let row = tx

@@ -1,5 +1,5 @@
-//! `Webhooks`: their settings, and how far each receiver has come. Each write of a row raises its `lease`, so a result that
-//! belongs to an earlier one is recognized.
+//! `Webhooks`: their settings, and how far each receiver has come. Each write of a row raises its
+//! `lease`, so a result that belongs to an earlier one is recognized.
 
 use super::applications::lock_application;
 use super::bind::Bind;

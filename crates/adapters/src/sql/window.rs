@@ -1,4 +1,5 @@
-//! Reads a page of a chat's messages, and up to which number no message is missing (`complete_through`).
+//! Reads a page of a chat's messages, and up to which number no message is missing
+//! (`complete_through`).
 
 use super::Tx;
 use super::decode::ColumnReader;
@@ -12,8 +13,8 @@ use sqlx::any::AnyRow;
 
 /// How many windows of rows one page may read until it is full, if many messages are deleted.
 const MAX_WINDOWS: u32 = 5;
-/// A page ends after the message with which it reaches this size. A client that reads slowly then occupies little
-/// memory.
+/// A page ends after the message with which it reaches this size. A client that reads slowly then
+/// occupies little memory.
 const MAX_PAGE_BYTES: usize = 1024 * 1024;
 /// Gaps read for one page. If there are more, `complete_through` may be lower than necessary.
 const MAX_GAPS: i64 = 1000;
@@ -57,8 +58,8 @@ pub(super) async fn page_of_messages(
         Window::After(after) => after,
         Window::Before(_) => rows.numbers.first().map_or(0, |first| first - 1),
     };
-    // If more rows follow, nothing is known beyond the last row that was read. At the end of the chat,
-    // gaps may extend `complete_through`.
+    // If more rows follow, nothing is known beyond the last row that was read. At the end of the
+    // chat, gaps may extend `complete_through`.
     let end = match window {
         Window::After(_) => rows.more_from,
         Window::Before(_) => rows.numbers.last().copied(),
@@ -93,7 +94,8 @@ async fn read_rows(
                 return Ok(rows);
             }
             last_read = key.number.get();
-            // A damaged row counts as stored, so that `complete_through` does not stop before it forever.
+            // A damaged row counts as stored, so that `complete_through` does not stop before it
+            // forever.
             if row.as_ref().is_none_or(|row| !row.is_stub()) {
                 rows.numbers.push(last_read);
             }
@@ -159,8 +161,8 @@ async fn gaps(tx: &mut Tx, chat: ChatKey, lo: u64, hi: u64) -> Result<Vec<(u64, 
     rows.iter().map(range).collect()
 }
 
-/// The highest number from `start` up to which every number is in `numbers` or in one of the `gaps`; both are
-/// ascending.
+/// The highest number from `start` up to which every number is in `numbers` or in one of the
+/// `gaps`; both are ascending.
 fn complete_through(start: u64, numbers: &[u64], gaps: &[(u64, u64)]) -> u64 {
     let mut through = start;
     let mut numbers = numbers.iter().copied().peekable();

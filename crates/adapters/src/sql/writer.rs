@@ -1,7 +1,7 @@
 //! `Writer`: reads and locks rows, decides, writes and commits.
 //!
-//! Rows are locked in the order of their keys, so that concurrent writers do not deadlock. If a command refers
-//! to an alias, the row that it resolves to is read too.
+//! Rows are locked in the order of their keys, so that concurrent writers do not deadlock. If a
+//! command refers to an alias, the row that it resolves to is read too.
 
 use super::bind::Bind;
 use super::changes::log_changes;
@@ -32,7 +32,7 @@ impl Writer for SqlStore {
     }
 }
 
-// ------------------------------------------------------------------------------------------------- read
+// -------------------------------------------------------------------------------------------- read
 
 async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     let mut existing = ExistingRows::default();
@@ -83,7 +83,8 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
         let condition = format!("uid IN ({})", placeholders(chunk.len()));
         read_messages(tx, by_uid, &condition, &mut existing, &chunk).await?;
     }
-    // These rows are never changed, so they need no lock. If another writer adds one now, this plan conflicts.
+    // These rows are never changed, so they need no lock. If another writer adds one now, this plan
+    // conflicts.
     for chunk in select_chunks(keys.preconditions.iter().copied()) {
         let condition = any_of(PRECONDITION_KEY, chunk.len());
         let sql = format!(
@@ -100,7 +101,8 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     Ok(existing)
 }
 
-/// Takes new numbers for retried creates that are not stored yet, if their own number was explained as a gap.
+/// Takes new numbers for retried creates that are not stored yet, if their own number was explained
+/// as a gap.
 async fn renumber_explained(tx: &mut Tx, keys: &Keys, existing: &mut ExistingRows) -> Result<()> {
     for key in &keys.retried {
         let row = existing.messages.get(key);
@@ -150,7 +152,7 @@ async fn read_messages(
     Ok(())
 }
 
-// ------------------------------------------------------------------------------------------------ write
+// ------------------------------------------------------------------------------------------- write
 
 async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     let Plan {

@@ -1,7 +1,7 @@
 //! Lists the contents of the index, to compare them with the store.
 //!
-//! Chats are returned in the order of their terms. Documents are read from columns one by one, so memory
-//! use does not grow with the index.
+//! Chats are returned in the order of their terms. Documents are read from columns one by one, so
+//! memory use does not grow with the index.
 
 use super::schema::{Columns, Fields, chat_of};
 use model::{ChatKey, MessageKey, Uid};
@@ -92,7 +92,8 @@ pub(super) fn digests(
     Ok(digests)
 }
 
-/// See `Search::entries`. Reads the numbers of the whole chat, and other columns only for the result.
+/// See `Search::entries`. Reads the numbers of the whole chat, and other columns only for the
+/// result.
 pub(super) fn entries(
     searcher: &Searcher,
     fields: &Fields,

@@ -15,8 +15,8 @@ pub(super) fn older_dir(dir: &Path) -> PathBuf {
     dir.with_extension("older")
 }
 
-/// Moves the index in `dir` to `older_dir` if its words were made by other rules. If there already is an older one,
-/// this one was never complete.
+/// Moves the index in `dir` to `older_dir` if its words were made by other rules. If there already
+/// is an older one, this one was never complete.
 pub(super) fn set_aside_older(dir: &Path) -> std::io::Result<()> {
     let version = std::fs::read_to_string(dir.join(RULES_FILE)).ok();
     if !dir.join("meta.json").exists() || version == Some(RULES_VERSION.to_string()) {
@@ -28,8 +28,8 @@ pub(super) fn set_aside_older(dir: &Path) -> std::io::Result<()> {
     std::fs::rename(dir, older_dir(dir))
 }
 
-/// Opens the index in `dir`; `None` if `dir` contains no index. If an existing one cannot be used, it is removed, with
-/// a warning.
+/// Opens the index in `dir`; `None` if `dir` contains no index. If an existing one cannot be used,
+/// it is removed, with a warning.
 pub(super) fn open(dir: &Path) -> std::io::Result<Option<Index>> {
     // tantivy panics over some truncated files.
     let existing = std::panic::catch_unwind(|| open_existing(dir))

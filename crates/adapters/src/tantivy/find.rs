@@ -1,8 +1,9 @@
-//! Translates a `SearchRequest` into a query of tantivy, collects one page of hits and counts all of them.
+//! Translates a `SearchRequest` into a query of tantivy, collects one page of hits and counts all
+//! of them.
 //!
-//! Every matching document is visited, so the count is exact and pages do not depend on the segments. The
-//! score says first how well each piece of the query matches, then how relevant the message is by BM25. It depends
-//! only on the words of the tenant or chat.
+//! Every matching document is visited, so the count is exact and pages do not depend on the
+//! segments. The score says first how well each piece of the query matches, then how relevant the
+//! message is by BM25. It depends only on the words of the tenant or chat.
 
 use super::schema::{CHAT_NUMBER, CREATED_AT, Fields, NUMBER, Vocabulary};
 use super::typos::typos;
@@ -20,15 +21,17 @@ use tantivy::query::{
 use tantivy::schema::{Field, IndexRecordOption};
 use tantivy::{Order, Searcher, Term};
 
-/// So small that BM25 only decides between messages for which the sum of `MatchKind::score` is equal.
+/// So small that BM25 only decides between messages for which the sum of `MatchKind::score` is
+/// equal.
 const BM25_BOOST: f32 = 0.0001;
 /// How many words may continue the last token of a phrase, first in the alphabet.
 const MAX_PHRASE_PREFIXES: u32 = 1_000;
-/// The average number of words in a message, for BM25. A constant, because the real average would depend on all
-/// tenants.
+/// The average number of words in a message, for BM25. A constant, because the real average would
+/// depend on all tenants.
 const AVERAGE_WORDS: u64 = 16;
 
-/// The score, creation time (only with `Sort::Newest`), chat number and message number of a document.
+/// The score, creation time (only with `Sort::Newest`), chat number and message number of a
+/// document.
 type FoundDocument = (f32, Option<i64>, Option<u64>, Option<u64>);
 
 pub(super) fn find(
@@ -54,7 +57,8 @@ pub(super) fn find(
         }
         Sort::Number => {
             let ascending = |name| (column(name), Order::Asc);
-            // The score comes last, so it does not influence the order. It is only included to be returned.
+            // The score comes last, so it does not influence the order. It is only included to be
+            // returned.
             let order = (
                 ascending(CHAT_NUMBER),
                 ascending(NUMBER),
@@ -251,8 +255,9 @@ fn exclusion_query(words: &Vocabulary, piece: &Piece) -> Box<dyn Query> {
         (Occur::Must, Box::new(BooleanQuery::union(phrases))),
         (Occur::MustNot, Box::new(exact(words.term(&piece.dashed())))),
     ]));
-    // tantivy 0.27 seeks excluded queries back to documents that they have already passed, which `PhraseScorer` does
-    // not allow (a debug assertion), but a union does. A union of a single query would be simplified away, hence two.
+    // tantivy 0.27 seeks excluded queries back to documents that they have already passed, which
+    // `PhraseScorer` does not allow (a debug assertion), but a union does. A union of a single
+    // query would be simplified away, hence two.
     Box::new(BooleanQuery::union(vec![query.box_clone(), query]))
 }
 

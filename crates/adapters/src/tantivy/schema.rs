@@ -1,13 +1,13 @@
 //! What a document looks like inside the index.
 //!
-//! Every word is stored with its tenant as a prefix, so words of different tenants are different terms: a
-//! search visits only the words of its own tenant, typos are corrected only to words that this tenant
-//! uses, and neither a result nor its score depends on the messages of other tenants. The same words are stored a
-//! second time with their chat as a prefix: a search within a chat visits only the words of this chat, so its
-//! cost does not grow with the rest of the index.
+//! Every word is stored with its tenant as a prefix, so words of different tenants are different
+//! terms: a search visits only the words of its own tenant, typos are corrected only to words that
+//! this tenant uses, and neither a result nor its score depends on the messages of other tenants.
+//! The same words are stored a second time with their chat as a prefix: a search within a chat
+//! visits only the words of this chat, so its cost does not grow with the rest of the index.
 //!
-//! A removed message stays as a tombstone: a document with only a uid and an order. Searches do not find
-//! it, but an older write that arrives late is compared with it and ignored.
+//! A removed message stays as a tombstone: a document with only a uid and an order. Searches do not
+//! find it, but an older write that arrives late is compared with it and ignored.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;

@@ -10,7 +10,8 @@ use std::sync::LazyLock;
 use tantivy::{Searcher, Term};
 use tantivy_fst::Automaton;
 
-/// How many similar words are searched for one word of a query: the closest, then the first in the alphabet.
+/// How many similar words are searched for one word of a query: the closest, then the first in the
+/// alphabet.
 const MAX_TYPOS: usize = 50;
 
 /// The words of this vocabulary that a piece matches with typos.
@@ -60,7 +61,8 @@ fn typos_of(
     Ok(typos.iter().map(|(_, word)| words.term(word)).collect())
 }
 
-/// Accepts keys that consist of `start` and a word that is within a number of typos of the wanted one.
+/// Accepts keys that consist of `start` and a word that is within a number of typos of the wanted
+/// one.
 struct TypoAutomaton {
     start: Vec<u8>,
     word: DFA,

@@ -1,7 +1,8 @@
 //! Writes and removes documents. The order in which writes arrive does not matter.
 //!
-//! tantivy has no versions of documents, so the stored version is looked up before each write. That is safe
-//! because there is only one writer, and everything it wrote before is committed and visible to the lookup.
+//! tantivy has no versions of documents, so the stored version is looked up before each write. That
+//! is safe because there is only one writer, and everything it wrote before is committed and
+//! visible to the lookup.
 
 use super::schema::{Fields, ORDER};
 use model::Uid;
@@ -13,9 +14,11 @@ use tantivy::{DocSet, Index, IndexReader, IndexWriter, Searcher, TERMINATED};
 
 /// The minimum that tantivy accepts. It is used only while a batch is written.
 const MEMORY_BYTES: usize = 15_000_000;
-/// A higher value would make queries slower, a lower one writing, because merging is most of its cost.
+/// A higher value would make queries slower, a lower one writing, because merging is most of its
+/// cost.
 const SEGMENTS_PER_MERGE: usize = 8;
-/// Segments with fewer documents than this count as equally large when segments to merge are chosen.
+/// Segments with fewer documents than this count as equally large when segments to merge are
+/// chosen.
 const SMALL_SEGMENT: u32 = 2_000;
 /// A segment with a larger share of deleted documents than this is rewritten.
 const DELETED_RATIO: f32 = 0.3;
@@ -38,8 +41,8 @@ impl Writer {
         self.writer = None;
     }
 
-    /// Waits for running merges, makes their results visible, and releases memory and threads. The next
-    /// write starts the writer again.
+    /// Waits for running merges, makes their results visible, and releases memory and threads. The
+    /// next write starts the writer again.
     pub(super) fn close(&mut self, reader: &IndexReader) {
         let merged = self
             .writer
@@ -59,7 +62,8 @@ impl Writer {
     ) -> tantivy::Result<()> {
         let written = self.commit(reader, fields, writes);
         if written.is_err() {
-            // After an error in one of its threads, a tantivy writer refuses all further operations.
+            // After an error in one of its threads, a tantivy writer refuses all further
+            // operations.
             self.writer = None;
         }
         written

@@ -1,7 +1,8 @@
-//! Folds text, so that letters which people consider the same are equal: `É` is `e`, `ß` is `ss`, `۴` is `4`.
+//! Folds text, so that letters which people consider the same are equal: `É` is `e`, `ß` is `ss`,
+//! `۴` is `4`.
 //!
-//! The folded text is only compared, never shown. Most of the work is Unicode's compatibility decomposition; the
-//! rest are letters that it leaves apart.
+//! The folded text is only compared, never shown. Most of the work is Unicode's compatibility
+//! decomposition; the rest are letters that it leaves apart.
 
 use unicode_normalization::char::{decompose_compatible, is_combining_mark};
 
@@ -21,7 +22,8 @@ pub fn fold(text: &str) -> String {
 
 /// Calls `push` with the characters that stand for `c`: none, one or several.
 ///
-/// Syllables of Hangul stay decomposed, so that one that is still being typed is the start of the finished one.
+/// Syllables of Hangul stay decomposed, so that one that is still being typed is the start of the
+/// finished one.
 pub(super) fn fold_char(c: char, mut push: impl FnMut(char)) {
     if c.is_ascii() {
         return push(c.to_ascii_lowercase());
@@ -63,7 +65,8 @@ fn push_same(c: char, push: &mut impl FnMut(char)) {
     push(same);
 }
 
-/// The keys with which a vowel or final consonant of Hangul is typed: 고 is the beginning of 과, and 달 that of 닭.
+/// The keys with which a vowel or final consonant of Hangul is typed: 고 is the beginning of 과, and
+/// 달 that of 닭.
 fn keys(c: char) -> [Option<char>; 2] {
     const PAIRS: [[char; 3]; 18] = [
         ['\u{116A}', '\u{1169}', '\u{1161}'],
@@ -97,8 +100,8 @@ fn digit(c: char) -> Option<char> {
     char::from_digit(c - zero, 10)
 }
 
-/// Characters that are not visible or only change how others look. Marks above U+0900 belong to their letter, as in
-/// the scripts of India.
+/// Characters that are not visible or only change how others look. Marks above U+0900 belong to
+/// their letter, as in the scripts of India.
 pub(super) fn is_ignored(c: char) -> bool {
     match c {
         '\u{0}'..'\u{900}' => {

@@ -1,7 +1,7 @@
 //! Excerpts of found messages, as HTML with the found words in `<em>`.
 //!
-//! The content is escaped, and nothing is added but `<em>`, `</em>` and an ellipsis where the text was cut.
-//! So an excerpt is safe to insert into a page.
+//! The content is escaped, and nothing is added but `<em>`, `</em>` and an ellipsis where the text
+//! was cut. So an excerpt is safe to insert into a page.
 
 use super::query::Query;
 use super::words::tokens;
@@ -13,8 +13,8 @@ const MAX_CHARACTERS: usize = 240;
 /// How many of these characters may precede the first found word.
 const LEAD_CHARACTERS: usize = 60;
 
-/// At most 240 characters of `content`, around the place with the most found words. Without a match, because the
-/// content has changed since it was indexed, the beginning of `content`.
+/// At most 240 characters of `content`, around the place with the most found words. Without a
+/// match, because the content has changed since it was indexed, the beginning of `content`.
 pub fn highlight(content: &str, query: &Query) -> String {
     let found = found(content, query);
     let shown = window(content, &found);
@@ -72,8 +72,8 @@ fn window(content: &str, found: &[Range<usize>]) -> Range<usize> {
     start..end_of(content, start, first.end)
 }
 
-/// The match that is followed by the most other matches within one excerpt; the first one if there are
-/// several.
+/// The match that is followed by the most other matches within one excerpt; the first one if there
+/// are several.
 fn densest<'a>(content: &str, found: &'a [Range<usize>]) -> Option<&'a Range<usize>> {
     let (mut counted, mut characters) = (0, 0);
     let mut characters_before = |at: usize| {
@@ -117,7 +117,8 @@ fn start_of(content: &str, found: usize) -> usize {
     found - rest.len()
 }
 
-/// Where an excerpt ends: at the end of a word, unless that would cut off the match that ends at `found`.
+/// Where an excerpt ends: at the end of a word, unless that would cut off the match that ends at
+/// `found`.
 fn end_of(content: &str, start: usize, found: usize) -> usize {
     let end = skip(content, start, MAX_CHARACTERS);
     if end == content.len() {

@@ -22,8 +22,9 @@ pub struct Query {
 /// A part of a query between white space or quotes. It matches where one of its phrases does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// The piece as it was written and, for a word with hyphens or apostrophes, its joined form. Both also by older rules
-    /// if these make other tokens. Lastly what an unfinished syllable may become.
+    /// The piece as it was written and, for a word with hyphens or apostrophes, its joined form.
+    /// Both also by older rules if these make other tokens. Lastly what an unfinished syllable may
+    /// become.
     phrases: Vec<Vec<String>>,
     is_prefix: bool,
     may_have_typos: bool,
@@ -42,7 +43,8 @@ pub enum MatchKind {
 }
 
 impl MatchKind {
-    /// The score of a piece of the query. Only the last piece can be a prefix, so in their sum the worst piece decides.
+    /// The score of a piece of the query. Only the last piece can be a prefix, so in their sum the
+    /// worst piece decides.
     pub fn score(self) -> f32 {
         match self {
             Self::Exact => 3.0,
@@ -56,7 +58,8 @@ impl Query {
     const MAX_PIECES: usize = 16;
     const MAX_TOKENS_PER_PIECE: usize = 64;
 
-    /// What exceeds the limits is left out. `None` if the text contains no token, and so finds nothing.
+    /// What exceeds the limits is left out. `None` if the text contains no token, and so finds
+    /// nothing.
     pub fn parse(text: &str) -> Option<Self> {
         Self::parse_by(RULES, text)
     }
@@ -107,8 +110,8 @@ impl Query {
         self.is_truncated
     }
 
-    /// How well a message matches whose `words` are these tokens: as its worst piece. `None` if it is not found.
-    /// Engines must agree with this, and sort by it first.
+    /// How well a message matches whose `words` are these tokens: as its worst piece. `None` if it
+    /// is not found. Engines must agree with this, and sort by it first.
     pub fn match_tokens(&self, tokens: &[&str]) -> Option<MatchKind> {
         if self.exclusions.iter().any(|piece| piece.excludes(tokens)) {
             return None;
@@ -211,8 +214,8 @@ impl Piece {
     }
 }
 
-/// While a syllable of Hangul is typed, its first consonant is shown as the end of the syllable before: 도서관 begins as
-/// 도석.
+/// While a syllable of Hangul is typed, its first consonant is shown as the end of the syllable
+/// before: 도서관 begins as 도석.
 fn next_syllable(phrase: &[String]) -> Option<Vec<String>> {
     const LAST: &str = "\u{11A8}\u{11A9}\u{11AB}\u{11AE}\u{11AF}\u{11B7}\u{11B8}\u{11BA}\
                         \u{11BB}\u{11BC}\u{11BD}\u{11BE}\u{11BF}\u{11C0}\u{11C1}\u{11C2}";
@@ -290,7 +293,8 @@ impl<'a> Chunk<'a> {
                 (Quote::None, word, rest)
             }
         };
-        // White space before the first word ends a dash, as in a message. Otherwise a text could exclude itself.
+        // White space before the first word ends a dash, as in a message. Otherwise a text could
+        // exclude itself.
         let is_excluded = has_dash
             && split(&dashed(text))
                 .first()

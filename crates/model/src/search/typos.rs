@@ -32,7 +32,8 @@ impl Typos {
         }
     }
 
-    /// The number of typos between `typed` and `meant`. `None` if they are not allowed, or if the words are equal.
+    /// The number of typos between `typed` and `meant`. `None` if they are not allowed, or if the
+    /// words are equal.
     pub fn count(self, typed: &str, meant: &str) -> Option<usize> {
         let is_candidate = typed.chars().next() == meant.chars().next()
             && (self != Self::MissingLetter || meant.chars().count() > typed.chars().count());
@@ -43,8 +44,9 @@ impl Typos {
     }
 }
 
-/// The number of insertions, deletions, substitutions and swaps of neighbours that turn `a` into `b`,
-/// where no character is touched twice (optimal string alignment); `None` when more than `limit`.
+/// The number of insertions, deletions, substitutions and swaps of neighbours that turn `a` into
+/// `b`, where no character is touched twice (optimal string alignment); `None` when more than
+/// `limit`.
 pub fn distance(a: &str, b: &str, limit: usize) -> Option<usize> {
     let a: Vec<char> = a.chars().collect();
     let b: Vec<char> = b.chars().collect();

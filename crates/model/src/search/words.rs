@@ -1,7 +1,8 @@
-//! Splits text into tokens: runs of letters or digits, emoji, and single characters of scripts without spaces.
+//! Splits text into tokens: runs of letters or digits, emoji, and single characters of scripts
+//! without spaces.
 //!
-//! Each token has the range of bytes in the original text that it stands for. This range cannot be derived
-//! from the token, because folding changes lengths ("ﬁ" becomes two characters).
+//! Each token has the range of bytes in the original text that it stands for. This range cannot be
+//! derived from the token, because folding changes lengths ("ﬁ" becomes two characters).
 
 use super::fold::fold_char;
 use std::ops::Range;
@@ -11,11 +12,13 @@ use unicode_normalization::char::{compose, is_combining_mark};
 /// It is below 255, where Elasticsearch's `whitespace` tokenizer starts to split words.
 const MAX_TOKEN_CHARACTERS: usize = 100;
 
-/// The maximum length of the result of `words`. Text within the limits of `Content` stays below it, unless
-/// folding expands each of its characters to many letters; then the end of the text is not searchable.
+/// The maximum length of the result of `words`. Text within the limits of `Content` stays below it,
+/// unless folding expands each of its characters to many letters; then the end of the text is not
+/// searchable.
 const MAX_WORDS_BYTES: usize = 128 * 1024;
 
-/// Stands before each extra. No query contains it, so no phrase continues from the text into an extra.
+/// Stands before each extra. No query contains it, so no phrase continues from the text into an
+/// extra.
 const SEPARATOR: &str = "|";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,8 +52,8 @@ pub(super) enum Kind {
     Mark,
 }
 
-/// The tokens of a text in their order, then its extras: words with hyphens or apostrophes in their joined form
-/// (`wifi` for `wi-fi`), and words after a dash with this dash (`-xzf`).
+/// The tokens of a text in their order, then its extras: words with hyphens or apostrophes in their
+/// joined form (`wifi` for `wi-fi`), and words after a dash with this dash (`-xzf`).
 pub(super) fn tokens(text: &str) -> Vec<Token> {
     let mut tokens = split(text);
     let mut extras = Vec::new();
@@ -131,7 +134,8 @@ pub(super) fn split(text: &str) -> Vec<Token> {
     tokens
 }
 
-/// The tokens that `split` makes of a word without its hyphens and apostrophes; `None` if they are the same.
+/// The tokens that `split` makes of a word without its hyphens and apostrophes; `None` if they are
+/// the same.
 pub(super) fn joined(word: &[Token], split: fn(&str) -> Vec<Token>) -> Option<Vec<String>> {
     if !word.iter().any(|token| token.before == Before::Joiner) {
         return None;
@@ -194,7 +198,8 @@ pub(super) fn kind(c: char) -> Option<Kind> {
     }
 }
 
-/// Letters of scripts that put no spaces between words, or, like Hangul, join words and their endings.
+/// Letters of scripts that put no spaces between words, or, like Hangul, join words and their
+/// endings.
 fn has_no_spaces(c: char) -> bool {
     matches!(c,
         // Thai, Lao, Burmese, Khmer.

@@ -1,10 +1,11 @@
 //! Checks whether the index equals the store, even while both change. Writes nothing.
 //!
-//! The digests of a chat differ as soon as one of its rows waits to be indexed. So a chat with different
-//! digests is read row by row: first its rows, then its index entries, then the differing rows again. An
-//! entry is correct if it shows a state that the row had between the two reads. Otherwise the row may still
-//! be on its way to the index: it becomes part of a `Mismatch` and is checked again later, after other chats, so
-//! that many busy chats cost no more waiting time than one.
+//! The digests of a chat differ as soon as one of its rows waits to be indexed. So a chat with
+//! different digests is read row by row: first its rows, then its index entries, then the differing
+//! rows again. An entry is correct if it shows a state that the row had between the two reads.
+//! Otherwise the row may still be on its way to the index: it becomes part of a `Mismatch` and is
+//! checked again later, after other chats, so that many busy chats cost no more waiting time than
+//! one.
 
 use super::ROWS_PER_BATCH;
 use super::digests::DigestReader;
@@ -19,7 +20,8 @@ pub const INDEXING_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout is reduced with every difference found, but not below this.
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The maximum number of mismatches that wait for their next check, each with some thousand rows at most.
+/// The maximum number of mismatches that wait for their next check, each with some thousand rows at
+/// most.
 const MAX_MISMATCHES: usize = 64;
 /// The maximum length of `IndexAudit::examples`.
 const MAX_EXAMPLES: usize = 20;
@@ -38,9 +40,9 @@ pub struct IndexAudit {
     pub examples: Vec<ChatKey>,
 }
 
-/// Compares everything and calls `progress` after each chat. Memory use does not grow with the number of
-/// chats or messages. A row may take up to `timeout` to reach the index. Every difference found halves that
-/// time, so that an audit of a broken index ends soon.
+/// Compares everything and calls `progress` after each chat. Memory use does not grow with the
+/// number of chats or messages. A row may take up to `timeout` to reach the index. Every difference
+/// found halves that time, so that an audit of a broken index ends soon.
 pub async fn audit(
     timeout: Duration,
     global_reader: &dyn GlobalReader,
@@ -71,7 +73,8 @@ pub async fn audit(
     Ok(auditor.audited)
 }
 
-/// The state of one message according to the store or the index: its version, and whether it can be found.
+/// The state of one message according to the store or the index: its version, and whether it can be
+/// found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct MessageState {
     version: u64,
@@ -156,8 +159,8 @@ impl Auditor<'_> {
         }
     }
 
-    /// Repeats the check until all rows of `mismatch` are correct in the index, or until the timeout has passed.
-    /// The rows that are left then count as differences.
+    /// Repeats the check until all rows of `mismatch` are correct in the index, or until the
+    /// timeout has passed. The rows that are left then count as differences.
     async fn check_until_timeout(&mut self, mut mismatch: Mismatch) -> Result<()> {
         loop {
             let indexed = self
@@ -242,14 +245,14 @@ impl Auditor<'_> {
     }
 }
 
-/// Whether an index entry equals its row. A deleted or invisible row must have no entry. Tombstones are not
-/// entries.
+/// Whether an index entry equals its row. A deleted or invisible row must have no entry. Tombstones
+/// are not entries.
 fn is_equal(row: Option<&MessageState>, entry: Option<&MessageState>) -> bool {
     row.filter(|row| row.visible) == entry
 }
 
-/// Whether `entry` shows a state that its row had between two reads: `before` was read before the entry, and
-/// `now` after it.
+/// Whether `entry` shows a state that its row had between two reads: `before` was read before the
+/// entry, and `now` after it.
 fn was_correct_between(
     before: Option<&MessageState>,
     entry: Option<&MessageState>,

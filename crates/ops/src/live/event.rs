@@ -89,12 +89,13 @@ pub(super) struct Events {
 
 /// A reader gets at most this many events at once.
 pub(super) const MAX_EVENTS: usize = 100;
-/// A stream or poll gets about this many bytes at once, so that one that is suspended holds little memory.
+/// A stream or poll gets about this many bytes at once, so that one that is suspended holds little
+/// memory.
 pub(super) const MAX_READER_BYTES: usize = 64 * 1024;
 
 impl Events {
-    /// As many of `events` as one reader gets at once: about `max_bytes`, unless a single one is larger. Nothing is missing in all
-    /// of them up to the change `last`.
+    /// As many of `events` as one reader gets at once: about `max_bytes`, unless a single one is
+    /// larger. Nothing is missing in all of them up to the change `last`.
     pub(super) fn fitting(
         events: impl Iterator<Item = Event>,
         last: EventId,
@@ -119,7 +120,8 @@ impl Events {
     }
 }
 
-/// Reads up to `limit` changes after `id`, and when the first of them was written. `None`: the change `id` is not in the log.
+/// Reads up to `limit` changes after `id`, and when the first of them was written. `None`: the
+/// change `id` is not in the log.
 pub(super) async fn read(
     log: &dyn ChangeLog,
     app: AppId,

@@ -16,7 +16,8 @@ use tokio::time::{Instant, sleep};
 
 /// Changes read at a time.
 const READ_LIMIT: usize = 500;
-/// Signals of this time reach the readers together, so that they do not wake all of them one by one.
+/// Signals of this time reach the readers together, so that they do not wake all of them one by
+/// one.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 /// A reader that is further behind than this many intervals loses the oldest signals.
 const SIGNAL_INTERVALS: usize = 64;

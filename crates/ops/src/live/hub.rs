@@ -16,9 +16,11 @@ use tokio_util::task::AbortOnDropHandle;
 pub(super) const MAX_BEHIND: u64 = 10_000;
 /// How often the hub looks for changes without a notification, and for deleted applications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a feed without readers is kept for those that reconnect, and for the next request of a reader that polls.
+/// How long a feed without readers is kept for those that reconnect, and for the next request of a
+/// reader that polls.
 const KEEP_FEED: Duration = Duration::from_secs(30);
-/// How many readers may read the log by themselves at the same time. They must not delay other requests.
+/// How many readers may read the log by themselves at the same time. They must not delay other
+/// requests.
 const CATCHING_UP: usize = 4;
 /// How many users' chats are read at the same time. After a restart, all of them come back at once.
 const READING_MEMBERS: usize = 8;
@@ -90,8 +92,8 @@ impl Hub {
         Ok((Arc::clone(&open.feed), last))
     }
 
-    /// After a restart, all readers come back with nearly the same position. The feed starts at that of the first one, so
-    /// that the others do not read the log by themselves.
+    /// After a restart, all readers come back with nearly the same position. The feed starts at
+    /// that of the first one, so that the others do not read the log by themselves.
     async fn start_of_feed(&self, app: AppId, after: EventId) -> Result<EventId> {
         let last = self.log.last_change(app).await?;
         if last.position.abs_diff(after.position) > MAX_BEHIND {

@@ -35,7 +35,8 @@ pub enum Next {
     Events(Vec<Event>),
     /// At least one. Only after `with_signals`.
     Signals(Vec<Signal>),
-    /// Some events are lost for this reader. It has to read the lists again, and continues at its new `last` event.
+    /// Some events are lost for this reader. It has to read the lists again, and continues at its
+    /// new `last` event.
     Reset,
     /// The application was deleted.
     Deleted,
@@ -70,7 +71,8 @@ impl Listener {
         }
     }
 
-    /// The change up to which this reader was told everything. It can continue from there, on any process.
+    /// The change up to which this reader was told everything. It can continue from there, on any
+    /// process.
     pub fn last(&self) -> EventId {
         self.last
     }
@@ -106,8 +108,8 @@ impl Listener {
         }
     }
 
-    /// Like `next`, but returns `None` instead of waiting. `reads_log`: also look for changes that this process has not been
-    /// notified of yet.
+    /// Like `next`, but returns `None` instead of waiting. `reads_log`: also look for changes that
+    /// this process has not been notified of yet.
     pub async fn next_ready(&mut self, reads_log: bool) -> Result<Option<Next>> {
         loop {
             if !*self.is_live.borrow() {

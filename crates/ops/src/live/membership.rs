@@ -1,4 +1,5 @@
-//! Selects the events that a user may see: those of chats of which the user is a member now, from the time of joining.
+//! Selects the events that a user may see: those of chats of which the user is a member now, from
+//! the time of joining.
 
 use super::event::Event;
 use model::error::Result;
@@ -10,8 +11,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// A reader that is behind learns at least this often of which chats the user is still a member. One that is not behind has
-/// seen every event of a member, so it needs no other information.
+/// A reader that is behind learns at least this often of which chats the user is still a member.
+/// One that is not behind has seen every event of a member, so it needs no other information.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(4);
 
 pub(crate) struct Membership {

@@ -53,7 +53,8 @@ fn id(position: u64, mark: u32) -> EventId {
     EventId { position, mark }
 }
 
-/// The log of one application, in which the change at each position creates the message with that number.
+/// The log of one application, in which the change at each position creates the message with that
+/// number.
 #[derive(Default)]
 struct MemoryLog {
     /// The mark of each change. Empty: the application is deleted.

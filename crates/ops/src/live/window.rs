@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Older events are dropped, so that the memory for all applications depends only on how much is written.
+/// Older events are dropped, so that the memory for all applications depends only on how much is
+/// written.
 const MAX_AGE: Duration = Duration::from_secs(30);
 const MAX_EVENTS: usize = 10_000;
 const MAX_BYTES: usize = 8 * 1024 * 1024;

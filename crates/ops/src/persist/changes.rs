@@ -1,13 +1,14 @@
 //! Decides which changes of a plan are written to the logs of their applications.
 //!
-//! Readers do not see a row without a uid, so it is not logged. The change that gives a row its uid is logged as the create,
-//! whatever came before it.
+//! Readers do not see a row without a uid, so it is not logged. The change that gives a row its uid
+//! is logged as the create, whatever came before it.
 
 use model::rows::{ExistingRows, Plan};
 use model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Uid};
 use std::collections::BTreeMap;
 
-/// The changes of each application: those of chats first, then those of messages, each in the order of their numbers.
+/// The changes of each application: those of chats first, then those of messages, each in the order
+/// of their numbers.
 pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<AppId, Vec<Change>> {
     let mut chats: BTreeMap<ChatKey, ChangeKind> = BTreeMap::new();
     for row in plan.new_chats.iter().chain(&plan.changed_chats) {
@@ -23,7 +24,8 @@ pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<A
         messages.extend(kind(old, (row.uid, row.state)).map(|kind| (row.key, kind)));
         alias_targets.extend(row.alias_of.map(|number| row.key.chat.message(number)));
     }
-    // The sender of a retried create knows only the second number. It recognizes the message by its uid.
+    // The sender of a retried create knows only the second number. It recognizes the message by its
+    // uid.
     for target in alias_targets {
         messages.entry(target).or_insert(ChangeKind::Edited);
     }

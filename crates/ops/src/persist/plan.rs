@@ -17,8 +17,9 @@ pub fn keys(commands: &[Command]) -> Keys {
     keys_without(commands, |_| false)
 }
 
-/// Like `keys`, but assumes that every message is new unless its create is a retry. This saves looking up each
-/// number and uid. If a message is not new, the plan inserts a row whose number or uid exists: a `Conflict`.
+/// Like `keys`, but assumes that every message is new unless its create is a retry. This saves
+/// looking up each number and uid. If a message is not new, the plan inserts a row whose number or
+/// uid exists: a `Conflict`.
 pub fn keys_if_new(commands: &[Command]) -> Keys {
     keys_without(commands, |create| !create.retried)
 }
@@ -59,8 +60,8 @@ fn keys_without(commands: &[Command], is_new: fn(&CreateMessage) -> bool) -> Key
     keys
 }
 
-/// Applies `commands`, in order, to the rows in `existing`. Index commands do not concern the store;
-/// their outcome is `Unchanged`.
+/// Applies `commands`, in order, to the rows in `existing`. Index commands do not concern the
+/// store; their outcome is `Unchanged`.
 pub fn plan(commands: &[Command], existing: &ExistingRows, now: Millis) -> Plan {
     let mut copy = WorkingCopy::of(existing, now);
     let outcomes = commands
@@ -70,8 +71,8 @@ pub fn plan(commands: &[Command], existing: &ExistingRows, now: Millis) -> Plan 
     copy.into_plan(outcomes)
 }
 
-/// The rows after the commands applied so far. The maps are sorted, so that the same batch gives the same
-/// plan.
+/// The rows after the commands applied so far. The maps are sorted, so that the same batch gives
+/// the same plan.
 struct WorkingCopy<'a> {
     before: &'a ExistingRows,
     now: Millis,
@@ -122,8 +123,8 @@ impl<'a> WorkingCopy<'a> {
         }
     }
 
-    /// Whether the condition of an edit or delete holds. It is checked only once: when the command is delivered
-    /// again, the state of the object is another one, perhaps because of this command.
+    /// Whether the condition of an edit or delete holds. It is checked only once: when the command
+    /// is delivered again, the state of the object is another one, perhaps because of this command.
     fn precondition_holds(&mut self, command: &Command) -> bool {
         let Some((chat, rev, if_match)) = command.condition() else {
             return true;
@@ -148,7 +149,7 @@ impl<'a> WorkingCopy<'a> {
         holds
     }
 
-    // ------------------------------------------------------------------------------------------ chats
+    // --------------------------------------------------------------------------------------- chats
 
     fn chat(&self, key: ChatKey) -> Option<&ChatRow> {
         self.chats.get(&key).or_else(|| self.before.chats.get(&key))
@@ -231,15 +232,15 @@ impl<'a> WorkingCopy<'a> {
         CommandOutcome::Applied
     }
 
-    /// A message may arrive before its chat. The chat then gets a stub, which can have messages but is not
-    /// counted.
+    /// A message may arrive before its chat. The chat then gets a stub, which can have messages but
+    /// is not counted.
     fn ensure_chat(&mut self, key: ChatKey, at: Millis) {
         if self.chat(key).is_none() && !self.before.parents.contains(&key) {
             self.chats.insert(key, ChatRow::stub(key, at));
         }
     }
 
-    // --------------------------------------------------------------------------------------- messages
+    // ------------------------------------------------------------------------------------ messages
 
     fn message(&self, key: MessageKey) -> Option<&MessageRow> {
         self.messages
@@ -286,15 +287,16 @@ impl<'a> WorkingCopy<'a> {
         }
     }
 
-    /// The message is already stored under `stored_key`, so the number of this create becomes an alias of it. If
-    /// changes for this number arrived before, they are in a stub, which is merged into the stored row.
+    /// The message is already stored under `stored_key`, so the number of this create becomes an
+    /// alias of it. If changes for this number arrived before, they are in a stub, which is merged
+    /// into the stored row.
     fn add_alias(&mut self, create: &CreateMessage, stored_key: MessageKey) -> CommandOutcome {
         let stub = match self.message(create.key) {
             Some(row) if !row.is_stub() => return CommandOutcome::Collision,
             stub => stub.cloned(),
         };
-        // The uid of a retried create is derived from its chat, so the same uid in another chat is forged
-        // and means another message. An alias cannot resolve to another chat.
+        // The uid of a retried create is derived from its chat, so the same uid in another chat is
+        // forged and means another message. An alias cannot resolve to another chat.
         if stored_key.chat != create.key.chat {
             return CommandOutcome::Collision;
         }
@@ -343,7 +345,8 @@ impl<'a> WorkingCopy<'a> {
             row.updated_at = at;
         }
         if before.as_ref() == Some(&row) {
-            // A worker may have applied this command and crashed before it published the index command.
+            // A worker may have applied this command and crashed before it published the index
+            // command.
             if row.uid.is_some() {
                 self.index.insert(key);
             }
@@ -360,7 +363,7 @@ impl<'a> WorkingCopy<'a> {
         self.messages.insert(row.key, row);
     }
 
-    // ---------------------------------------------------------------------------------------- the plan
+    // ------------------------------------------------------------------------------------ the plan
 
     fn into_plan(self, outcomes: Vec<CommandOutcome>) -> Plan {
         let Self {
@@ -417,7 +420,8 @@ impl<'a> WorkingCopy<'a> {
     }
 }
 
-/// Sets a field only if `rev` is higher than the field's own revision. A deleted row keeps only the revision.
+/// Sets a field only if `rev` is higher than the field's own revision. A deleted row keeps only the
+/// revision.
 fn set_field<T: Clone>(
     field: &mut Option<T>,
     field_rev: &mut Rev,
@@ -442,8 +446,9 @@ fn mark_deleted(row: &mut MessageRow) {
 
 /// Sets text and metadata, each only if its revision is higher than that of the field.
 ///
-/// An edit that would leave the message empty is refused when it is sent, but two edits sent at the same time can do so
-/// together. Then the one that is applied last sets only the revisions: what it would have removed stays.
+/// An edit that would leave the message empty is refused when it is sent, but two edits sent at the
+/// same time can do so together. Then the one that is applied last sets only the revisions: what it
+/// would have removed stays.
 fn set_fields(
     row: &mut MessageRow,
     revs: FieldRevs,

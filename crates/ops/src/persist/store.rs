@@ -1,5 +1,5 @@
-//! Writes a batch through `Writer::apply`, retries after conflicts, and splits the batch when the store fails
-//! on a command in it.
+//! Writes a batch through `Writer::apply`, retries after conflicts, and splits the batch when the
+//! store fails on a command in it.
 //!
 //! n such commands among N cost about n * log2(N) transactions and never delay the rest.
 
@@ -18,11 +18,11 @@ use telemetry::metrics::{self, BatchOutcome};
 
 /// A batch is retried once, and again only within this time. Waiting for a locked row takes longer.
 const RETRY_TIME: Duration = Duration::from_secs(4);
-/// After this many consecutive parts of a batch that were `Busy`, the store counts as overloaded. One locked row
-/// delays at most every other part.
+/// After this many consecutive parts of a batch that were `Busy`, the store counts as overloaded.
+/// One locked row delays at most every other part.
 const MAX_BUSY_IN_A_ROW: u32 = 7;
-/// After this many consecutive parts that failed, unknown errors count as failures of the store. That is enough to
-/// find some dozen commands that fail alone.
+/// After this many consecutive parts that failed, unknown errors count as failures of the store.
+/// That is enough to find some dozen commands that fail alone.
 const MAX_FAILED_IN_A_ROW: u32 = 64;
 
 /// The result of one command of a batch.
@@ -40,8 +40,8 @@ pub enum CommandResult {
 
 /// Stores a batch. Returns one result for each command, in order, and the rows to index.
 ///
-/// Only a store that is unavailable or overloaded stops the whole batch. After any other error, including
-/// unknown ones, the batch is bisected until the command that causes it is alone.
+/// Only a store that is unavailable or overloaded stops the whole batch. After any other error,
+/// including unknown ones, the batch is bisected until the command that causes it is alone.
 pub async fn store(
     writer: &dyn Writer,
     queue: Queue,
@@ -114,9 +114,9 @@ fn stops_batch(error: &Error) -> bool {
     )
 }
 
-/// Retries the commands that failed with an unknown error. Such a command becomes `Failed` only if it fails again
-/// while another command of the batch can still be applied. Otherwise the database itself may be broken, and the
-/// commands are retried later. Returns the rows to index.
+/// Retries the commands that failed with an unknown error. Such a command becomes `Failed` only if
+/// it fails again while another command of the batch can still be applied. Otherwise the database
+/// itself may be broken, and the commands are retried later. Returns the rows to index.
 async fn retry_unknown_errors(
     writer: &dyn Writer,
     commands: &[Command],
@@ -162,7 +162,8 @@ async fn apply(writer: &dyn Writer, commands: &[Command], may_retry: bool) -> Re
     let planner: &Planner = &planner;
     let started = Instant::now();
     let mut outcome_unknown = false;
-    // The first attempt does not look for new messages. A conflict means that one exists, so later attempts do.
+    // The first attempt does not look for new messages. A conflict means that one exists, so later
+    // attempts do.
     let mut assume_new = may_retry;
     let attempt = || {
         let keys = if std::mem::take(&mut assume_new) {
@@ -176,7 +177,8 @@ async fn apply(writer: &dyn Writer, commands: &[Command], may_retry: bool) -> Re
     let applied = attempt
         .retry(PAUSES)
         .when(|error| {
-            // This is retried too: if the commit did happen, `plan` finds the rows and changes nothing.
+            // This is retried too: if the commit did happen, `plan` finds the rows and changes
+            // nothing.
             let is_unknown = matches!(error, Error::OutcomeUnknown { .. });
             outcome_unknown |= is_unknown;
             let is_in_time = std::mem::take(&mut is_first) || started.elapsed() < RETRY_TIME;

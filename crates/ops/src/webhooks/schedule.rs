@@ -5,8 +5,8 @@ use ports::WebhookFailure;
 
 /// The pauses after consecutive failures. The last one repeats.
 const PAUSES_S: [u32; 6] = [5, 30, 2 * 60, 10 * 60, 30 * 60, 60 * 60];
-/// A webhook that has failed for 5 days is disabled. Changes stay in the log for 7 days, so none is lost if it is enabled within
-/// two more.
+/// A webhook that has failed for 5 days is disabled. Changes stay in the log for 7 days, so none is
+/// lost if it is enabled within two more.
 const MAX_FAILING_MS: i64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// The state after the receiver has accepted everything up to the change `last`, or a test.
@@ -23,8 +23,8 @@ pub(super) fn after_success(state: &WebhookState, last: EventId, now: Millis) ->
     }
 }
 
-/// The state after a failure. `delay_percent` (0 to 10) lengthens the pause, so that not all webhooks of a receiver are retried at
-/// the same time.
+/// The state after a failure. `delay_percent` (0 to 10) lengthens the pause, so that not all
+/// webhooks of a receiver are retried at the same time.
 pub(super) fn after_failure(
     state: &WebhookState,
     failure: &WebhookFailure,

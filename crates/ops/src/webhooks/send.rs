@@ -139,7 +139,8 @@ impl WebhookSender {
         now: Millis,
     ) -> WebhookRequest {
         let (webhook, next) = (&leased.webhook, page.last);
-        // Receivers may drop a request whose id they know. So it names the last event: a retry can contain more events.
+        // Receivers may drop a request whose id they know. So it names the last event: a retry can
+        // contain more events.
         let id = match kind {
             Kind::Events => format!("{}_{next}", webhook.id),
             Kind::Reset => format!("{}_reset_{next}", webhook.id),

@@ -1,4 +1,5 @@
-//! Serves one connection, and records what it is doing, so that the server knows which connections it can close.
+//! Serves one connection, and records what it is doing, so that the server knows which connections
+//! it can close.
 
 use super::cancelled;
 use super::unread_body::SharedBody;
@@ -24,7 +25,8 @@ use tokio_util::sync::CancellationToken;
 use tower::Service;
 
 const MAX_HEADER_BYTES: u32 = 64 * 1024;
-/// How long the first request of a new connection may be on its way before the connection counts as idle.
+/// How long the first request of a new connection may be on its way before the connection counts as
+/// idle.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Each request has its connection among its extensions.
@@ -125,8 +127,8 @@ impl Connection {
         }
     }
 
-    /// Until the returned value is dropped, the connection does not count as idle, nor towards the limits of connections:
-    /// streams have a limit of their own.
+    /// Until the returned value is dropped, the connection does not count as idle, nor towards the
+    /// limits of connections: streams have a limit of their own.
     pub fn begin_stream(self: &Arc<Self>) -> StreamInProgress {
         let mut state = self.state.lock();
         state.streams += 1;

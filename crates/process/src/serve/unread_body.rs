@@ -1,8 +1,9 @@
 //! Reads what a handler has left of the body of its request, for example after a 401.
 //!
-//! In HTTP/1.1 the next request begins after that body. hyper closes the connection if a body is dropped before its end, but by
-//! then the response has promised to keep it open, and the client's next request fails. And a client that is still sending
-//! when the connection is closed gets a reset instead of the response (RFC 9112, 9.6).
+//! In HTTP/1.1 the next request begins after that body. hyper closes the connection if a body is
+//! dropped before its end, but by then the response has promised to keep it open, and the client's
+//! next request fails. And a client that is still sending when the connection is closed gets a
+//! reset instead of the response (RFC 9112, 9.6).
 
 use bytes::Bytes;
 use http::{HeaderMap, header};
@@ -57,7 +58,8 @@ impl SharedBody {
         })))
     }
 
-    /// Returns whether the body was read to its end. It is not if the rest is too large or too slow, or was not requested.
+    /// Returns whether the body was read to its end. It is not if the rest is too large or too
+    /// slow, or was not requested.
     pub(super) async fn discard_rest(mut self) -> bool {
         let mut discarded = 0;
         let end = self.0.lock().deadline;

@@ -1,5 +1,5 @@
-//! Parses the value of one setting. An error says what is wrong with it; clap adds the value, so secrets are checked
-//! elsewhere.
+//! Parses the value of one setting. An error says what is wrong with it; clap adds the value, so
+//! secrets are checked elsewhere.
 
 use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url};
 use secrecy::SecretString;
@@ -25,8 +25,9 @@ pub(super) fn fraction(text: &str) -> Result<f64, String> {
     number.ok_or_else(|| "not a number from 0 to 1".to_owned())
 }
 
-/// Reads a secret from a file, or from an environment variable that is written as `$NAME`. Flags have no secrets
-/// themselves, because other users of the machine can read them. The text is empty if the variable is not set.
+/// Reads a secret from a file, or from an environment variable that is written as `$NAME`. Flags
+/// have no secrets themselves, because other users of the machine can read them. The text is empty
+/// if the variable is not set.
 #[expect(
     clippy::disallowed_methods,
     reason = "clap can read only one variable for each setting"
@@ -42,13 +43,14 @@ pub(super) fn secret(source: &str) -> Result<SecretString, String> {
     Ok(text.trim().into())
 }
 
-/// Like `secret`, for the URL of a server. A directory can contain its parts as separate files, see `URL_PARTS`. Such a
-/// URL has no scheme yet.
+/// Like `secret`, for the URL of a server. A directory can contain its parts as separate files, see
+/// `URL_PARTS`. Such a URL has no scheme yet.
 pub(super) fn url(source: &str) -> Result<SecretString, String> {
     url_with_parts(source, &URL_PARTS)
 }
 
-/// Like `url`. The directory can be that of the broker, whose port and virtual host do not apply here.
+/// Like `url`. The directory can be that of the broker, whose port and virtual host do not apply
+/// here.
 pub(super) fn management_url(source: &str) -> Result<SecretString, String> {
     url_with_parts(source, &MANAGEMENT_URL_PARTS)
 }
@@ -79,7 +81,8 @@ fn file(path: &str) -> Result<String, String> {
     std::fs::read_to_string(path).map_err(|error| format!("cannot read the file: {error}"))
 }
 
-/// One key, or two separated by a comma: the one in use and the one that replaces it. None if the text is empty.
+/// One key, or two separated by a comma: the one in use and the one that replaces it. None if the
+/// text is empty.
 pub(super) fn keys(text: &str, min_characters: usize) -> Result<Vec<SecretString>, String> {
     if text.is_empty() {
         return Ok(Vec::new());
@@ -105,7 +108,8 @@ fn key(text: &str, min_characters: usize) -> Result<SecretString, String> {
     }
 }
 
-/// An origin as browsers send it (RFC 6454, 6.2): scheme, host, and a port that is not the scheme's own.
+/// An origin as browsers send it (RFC 6454, 6.2): scheme, host, and a port that is not the scheme's
+/// own.
 pub(super) fn origin(text: &str) -> Result<String, String> {
     let text = text.trim();
     if text == "*" {

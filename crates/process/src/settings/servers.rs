@@ -12,8 +12,9 @@ use std::fmt;
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Servers")]
 pub struct ServerSettings {
-    /// The database: MySQL 8.0 or later, or MariaDB 10.6 or later. Required. If several of its nodes accept writes, the
-    /// address must lead to only one of them, because each node has its own locks.
+    /// The database: MySQL 8.0 or later, or MariaDB 10.6 or later. Required. If several of its
+    /// nodes accept writes, the address must lead to only one of them, because each node has its
+    /// own locks.
     #[arg(long = "mysql-url-file", env = "CHAT_MYSQL_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_MYSQL_URL", value_parser = parse::url)]
     mysql_url: SecretString,
@@ -21,13 +22,13 @@ pub struct ServerSettings {
     #[arg(long = "rabbitmq-url-file", env = "CHAT_RABBITMQ_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_URL", value_parser = parse::url)]
     rabbitmq_url: SecretString,
-    /// The broker's management API, which shows whether the queues are idle. Unset: gaps (numbers that were never
-    /// stored) stay unexplained.
+    /// The broker's management API, which shows whether the queues are idle. Unset: gaps (numbers
+    /// that were never stored) stay unexplained.
     #[arg(long = "rabbitmq-management-url-file", env = "CHAT_RABBITMQ_MANAGEMENT_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_MANAGEMENT_URL", value_parser = parse::management_url)]
     rabbitmq_management_url: SecretString,
-    /// Redis 7 or later, or Valkey: numbers, idempotency keys, rate limits. Required unless CHAT_NUMBERING=mysql. Its
-    /// data can be deleted at any time.
+    /// Redis 7 or later, or Valkey: numbers, idempotency keys, rate limits. Required unless
+    /// CHAT_NUMBERING=mysql. Its data can be deleted at any time.
     #[arg(long = "redis-url-file", env = "CHAT_REDIS_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_REDIS_URL", value_parser = parse::url)]
     redis_url: SecretString,
@@ -35,12 +36,13 @@ pub struct ServerSettings {
     #[arg(long = "elasticsearch-url-file", env = "CHAT_ELASTICSEARCH_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_ELASTICSEARCH_URL", value_parser = parse::url)]
     elasticsearch_url: SecretString,
-    /// The OpenTelemetry collector for traces, by OTLP over HTTP with protobuf; /v1/traces is appended. Unset: no
-    /// traces. Needs a build with the feature otlp.
+    /// The OpenTelemetry collector for traces, by OTLP over HTTP with protobuf; /v1/traces is
+    /// appended. Unset: no traces. Needs a build with the feature otlp.
     #[arg(long = "otlp-endpoint-file", env = "CHAT_OTLP_ENDPOINT_FILE", value_name = "PATH",
           default_value = "$CHAT_OTLP_ENDPOINT", value_parser = parse::secret)]
     otlp_endpoint: SecretString,
-    /// PEM file with the certificate authorities to trust, for all servers. Unset: those of the system.
+    /// PEM file with the certificate authorities to trust, for all servers. Unset: those of the
+    /// system.
     #[arg(long, env = "CHAT_TLS_CA_FILE", value_name = "/etc/chat/ca.pem", value_parser = parse::ca_file)]
     tls_ca_file: Option<CaFile>,
     /// The same for the database only. Unset: CHAT_TLS_CA_FILE applies.
@@ -56,8 +58,8 @@ pub struct ServerSettings {
     #[arg(long, env = "CHAT_ELASTICSEARCH_CA_FILE", value_name = "/etc/chat/elasticsearch-ca.pem",
           value_parser = parse::ca_file)]
     elasticsearch_ca_file: Option<CaFile>,
-    /// Servers that can be used without TLS, which exposes passwords and messages to the network: mysql, rabbitmq,
-    /// redis, elasticsearch, otlp, separated by commas. Unset: none.
+    /// Servers that can be used without TLS, which exposes passwords and messages to the network:
+    /// mysql, rabbitmq, redis, elasticsearch, otlp, separated by commas. Unset: none.
     #[arg(
         long,
         env = "CHAT_TLS_INSECURE",
@@ -65,12 +67,12 @@ pub struct ServerSettings {
         value_name = "mysql"
     )]
     pub tls_insecure: Vec<Server>,
-    /// Prefix of this system's keys in Redis and of its search index. 1 to 40 characters: a-z, 0-9 and hyphen, starting
-    /// with a letter.
+    /// Prefix of this system's keys in Redis and of its search index. 1 to 40 characters: a-z, 0-9
+    /// and hyphen, starting with a letter.
     #[arg(long, env = "CHAT_KEY_PREFIX", default_value = "chat", value_parser = parse::key_prefix)]
     key_prefix: String,
-    /// Where numbers are allocated: redis (fast), or mysql (one write per number, no Redis needed). Must be equal in
-    /// all processes.
+    /// Where numbers are allocated: redis (fast), or mysql (one write per number, no Redis needed).
+    /// Must be equal in all processes.
     #[arg(long, env = "CHAT_NUMBERING", default_value = "redis", value_parser = numbering())]
     numbering: Numbering,
 }
@@ -204,7 +206,8 @@ impl ServerSettings {
     }
 }
 
-/// `tls` is the scheme of connections with TLS. Errors do not contain the URL, because it includes a password.
+/// `tls` is the scheme of connections with TLS. Errors do not contain the URL, because it includes
+/// a password.
 fn check_url(url: &str, tls: &str, server: Server, may_be_plain: bool) -> Result<(), String> {
     check_credentials(url)?;
     let (scheme, rest) = url.split_once("://").unwrap_or_default();

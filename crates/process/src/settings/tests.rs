@@ -1,5 +1,5 @@
-//! Tests of all settings, with valid and invalid values. They are passed as flags, so that the environment has no
-//! effect. `cli` and `standalone` test variables.
+//! Tests of all settings, with valid and invalid values. They are passed as flags, so that the
+//! environment has no effect. `cli` and `standalone` test variables.
 
 use super::*;
 use clap::Command;

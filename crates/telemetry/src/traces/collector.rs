@@ -1,8 +1,8 @@
-//! Sends traces to the collector: one POST after the other, each with a timeout. While the collector is
-//! unavailable, a warning is logged once a minute.
+//! Sends traces to the collector: one POST after the other, each with a timeout. While the
+//! collector is unavailable, a warning is logged once a minute.
 //!
-//! The exporter runs on a thread of its own without an async runtime, so each POST runs as a task on
-//! the runtime of the program.
+//! The exporter runs on a thread of its own without an async runtime, so each POST runs as a task
+//! on the runtime of the program.
 
 use model::InvalidValue;
 use model::endpoint::Endpoint;

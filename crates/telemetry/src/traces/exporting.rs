@@ -18,7 +18,8 @@ const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of ended spans that wait; more are dropped. About 2 MB.
 const MAX_WAITING_SPANS: usize = 4_096;
 const MAX_EXPORTED_SPANS: usize = 512;
-/// The timeout of one export, including its retries. Spans that were not exported by then are dropped.
+/// The timeout of one export, including its retries. Spans that were not exported by then are
+/// dropped.
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for exporting the remaining spans when the program ends.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,11 +34,11 @@ struct Tracing {
     provider: SdkTracerProvider,
 }
 
-/// Starts tracing in this process, as `service`, and exporting to `collector` in the background. `sample`
-/// is the fraction (0 to 1) of requests to trace when their callers do not decide it. All work that a
-/// traced request causes is traced too. Must be called inside a tokio runtime, which sends the traces.
-/// Fails when the address or the certificates of the authority are not valid, or when tracing was started
-/// before. An unavailable collector is not an error.
+/// Starts tracing in this process, as `service`, and exporting to `collector` in the background.
+/// `sample` is the fraction (0 to 1) of requests to trace when their callers do not decide it. All
+/// work that a traced request causes is traced too. Must be called inside a tokio runtime, which
+/// sends the traces. Fails when the address or the certificates of the authority are not valid, or
+/// when tracing was started before. An unavailable collector is not an error.
 pub fn start(service: &'static str, collector: &Endpoint, sample: f64) -> Result<()> {
     let collector = Collector::new(collector)?;
     let exporter = SpanExporter::builder()

@@ -1,6 +1,7 @@
-//! Spans as OpenTelemetry records them. Names and attributes follow its semantic conventions for HTTP servers
-//! and for messaging (batches: <https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/>).
-//! `url.path` is left out, because it contains the token.
+//! Spans as OpenTelemetry records them. Names and attributes follow its semantic conventions for
+//! HTTP servers and for messaging (batches:
+//! <https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/>). `url.path` is left
+//! out, because it contains the token.
 
 pub use super::exporting::{flush, start};
 
@@ -125,8 +126,8 @@ fn remote_span(traceparent: &str) -> Option<SpanContext> {
     span.is_valid().then(|| span.clone())
 }
 
-/// Starts a span; `None` when it is not traced. Name and attributes are set last, and only for traced
-/// spans, because most requests are not traced.
+/// Starts a span; `None` when it is not traced. Name and attributes are set last, and only for
+/// traced spans, because most requests are not traced.
 fn start_span(
     tracer: &SdkTracer,
     work: Work<'_>,

@@ -1,5 +1,6 @@
-//! The files with addresses, certificate authorities and keys. Each file is one key of a mounted Secret, and a
-//! setting contains its path. If a Secret contains the parts of a URL, the path is that of a directory with these parts.
+//! The files with addresses, certificate authorities and keys. Each file is one key of a mounted
+//! Secret, and a setting contains its path. If a Secret contains the parts of a URL, the path is
+//! that of a directory with these parts.
 
 use crate::crd::{SECRETS_VOLUME, SecretKey};
 use crate::names::Component;
@@ -13,7 +14,8 @@ use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "/etc/chatsystem/secrets";
 const MANAGEMENT_URL: &str = "rabbitmq-management-url";
-/// Readable for every user, because the user of the pod depends on the cluster. The pod has only one.
+/// Readable for every user, because the user of the pod depends on the cluster. The pod has only
+/// one.
 const MODE: i32 = 0o444;
 
 struct File<'a> {
@@ -22,8 +24,8 @@ struct File<'a> {
     secret: &'a SecretKey,
 }
 
-/// The files of a component. Only the API gets the admin key and the signing key, and only reconciliation the address of
-/// RabbitMQ's management API.
+/// The files of a component. Only the API gets the admin key and the signing key, and only
+/// reconciliation the address of RabbitMQ's management API.
 fn files(system: &System, component: Component) -> Vec<File<'_>> {
     let spec = &system.spec;
     let migration_url = match component {
@@ -76,8 +78,8 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
                 auth.signing_key_secret_ref.as_ref(),
             ),
         ],
-        // Reconciliation can explain gaps only after it has seen the queues idle, and the management API
-        // tells whether they are.
+        // Reconciliation can explain gaps only after it has seen the queues idle, and the
+        // management API tells whether they are.
         Component::Reconcile => {
             let key = &spec.rabbitmq.management_url_secret_ref;
             vec![("CHAT_RABBITMQ_MANAGEMENT_URL", MANAGEMENT_URL, Some(key))]

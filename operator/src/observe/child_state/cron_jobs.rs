@@ -1,5 +1,5 @@
-//! The facts about a CronJob: when it last succeeded, when it has to succeed again, and whether it has
-//! failed.
+//! The facts about a CronJob: when it last succeeded, when it has to succeed again, and whether it
+//! has failed.
 
 use super::schedule::longest_gap;
 use super::{Facts, managed_fields_entry};
@@ -9,8 +9,8 @@ use k8s_openapi::jiff::Timestamp;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CronJobFacts {
     pub last_success: Option<Timestamp>,
-    /// When two scheduled runs in a row will have been missed, unless a run succeeds before. Absent while the
-    /// CronJob is suspended.
+    /// When two scheduled runs in a row will have been missed, unless a run succeeds before. Absent
+    /// while the CronJob is suspended.
     pub due: Option<Timestamp>,
     /// The last scheduled run is over, and no run has succeeded since it started.
     pub has_failed: bool,
@@ -28,9 +28,9 @@ pub(in crate::observe) fn cron_job_facts(cron_job: &CronJob) -> Facts {
     })
 }
 
-/// See `CronJobFacts::due`. The time counts from the last success or from the operator's last change of the
-/// CronJob, whichever is later. An apply without a difference does not update the time in managedFields, so
-/// only creating, resuming or changing the CronJob restarts the count.
+/// See `CronJobFacts::due`. The time counts from the last success or from the operator's last
+/// change of the CronJob, whichever is later. An apply without a difference does not update the
+/// time in managedFields, so only creating, resuming or changing the CronJob restarts the count.
 fn due(cron_job: &CronJob, last_success: Option<Timestamp>) -> Option<Timestamp> {
     let spec = cron_job.spec.as_ref()?;
     if spec.suspend == Some(true) {
@@ -50,8 +50,8 @@ mod tests {
     use k8s_openapi::api::core::v1::ObjectReference;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta, Time};
 
-    /// A CronJob that runs every minute. `applied` and `success` are the minutes of the operator's last
-    /// change and of the last success.
+    /// A CronJob that runs every minute. `applied` and `success` are the minutes of the operator's
+    /// last change and of the last success.
     fn each_minute(suspend: bool, applied: i64, success: Option<i64>) -> CronJob {
         let time = |minute: i64| Timestamp::from_second(60 * minute).ok().map(Time);
         CronJob {
@@ -113,7 +113,8 @@ mod tests {
             (at(60), false, at(63), false),
             (at(120), true, at(63), false),
             (at(120), false, at(63), true),
-            // The success is that of a run that was started by hand, so there is no scheduled start for it.
+            // The success is that of a run that was started by hand, so there is no scheduled start
+            // for it.
             (at(120), false, at(130), false),
         ] {
             let status = CronJobStatus {

@@ -1,4 +1,5 @@
-//! Estimates the longest time between two starts of a CronJob, without calculating the exact starts.
+//! Estimates the longest time between two starts of a CronJob, without calculating the exact
+//! starts.
 
 use k8s_openapi::jiff::SignedDuration;
 
@@ -7,13 +8,14 @@ const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 const MONTH: i64 = 31 * DAY;
 
-/// For each field of a schedule: the seconds between two consecutive values, and the number of values.
+/// For each field of a schedule: the seconds between two consecutive values, and the number of
+/// values.
 const FIELDS: [(i64, i64); 5] = [(MINUTE, 60), (HOUR, 24), (DAY, 31), (MONTH, 12), (DAY, 7)];
 
 /// The longest time between two starts of a CronJob with this schedule.
 ///
-/// The result is too long if a field lists several values, because a list counts as one value. It is too
-/// short only for days that not every month has.
+/// The result is too long if a field lists several values, because a list counts as one value. It
+/// is too short only for days that not every month has.
 pub(super) fn longest_gap(schedule: &str) -> SignedDuration {
     let fields = match schedule {
         "@hourly" => "0 * * * *",

@@ -1,5 +1,5 @@
-//! Simulates the control loop: a queue that fills, workers that take time to start, and a decision every 5 s based
-//! only on queue metrics that are a few seconds old.
+//! Simulates the control loop: a queue that fills, workers that take time to start, and a decision
+//! every 5 s based only on queue metrics that are a few seconds old.
 
 use super::*;
 use std::collections::VecDeque;

@@ -1,4 +1,5 @@
-//! Changes of what a ChatApplication depends on are noticed, although the resource itself stays the same.
+//! Changes of what a ChatApplication depends on are noticed, although the resource itself stays the
+//! same.
 
 use super::{
     create, create_system, patch, patch_secret, secret_values, wait_for_key, wait_for_reason,

@@ -1,4 +1,5 @@
-//! Deleting a ChatApplication: it waits only while there is an application to delete and a system to delete it in.
+//! Deleting a ChatApplication: it waits only while there is an application to delete and a system
+//! to delete it in.
 
 use super::{
     FakeChatApi, create, create_secret, delete_resource, install_system, patch, start_deletion,

@@ -20,8 +20,9 @@ pub(super) const ADMIN_KEY: &str = "the-admin-key-of-acme";
 /// As many keys as an application can have in the real API.
 const MAX_KEYS: usize = 2;
 
-/// A fake of the API of the ChatSystem `acme`, with its routes for applications and their keys. Like the real one, it creates
-/// at most one application for each idempotency key, and shows a key only once.
+/// A fake of the API of the ChatSystem `acme`, with its routes for applications and their keys.
+/// Like the real one, it creates at most one application for each idempotency key, and shows a key
+/// only once.
 #[derive(Clone, Default)]
 pub(super) struct FakeChatApi {
     /// By idempotency key.
@@ -105,7 +106,8 @@ impl FakeChatApi {
         applications.remove(0)
     }
 
-    /// Calls `change` with the application of this token if the request has the admin key and the application exists.
+    /// Calls `change` with the application of this token if the request has the admin key and the
+    /// application exists.
     fn change<T>(
         &self,
         headers: &HeaderMap,

@@ -1,4 +1,5 @@
-//! The RBAC rules of the operator in the tests, `control_plane/rights.yaml`, and the rights that rules grant.
+//! The RBAC rules of the operator in the tests, `control_plane/rights.yaml`, and the rights that
+//! rules grant.
 
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -1,4 +1,5 @@
-//! Pages of a chat's messages, how far they are complete, and the gaps that explain missing numbers.
+//! Pages of a chat's messages, how far they are complete, and the gaps that explain missing
+//! numbers.
 
 use super::{explain, numbers, page};
 use crate::conformance::fixture::{Store, Tenant, edit_message, expect_live, number};
@@ -6,8 +7,8 @@ use model::command::{Command, CreateMessage};
 use model::{Gap, GapCause, Number};
 use ports::{Lookup, MessagePage, Window};
 
-/// Fills chat 1 so that few of its messages are live: of the numbers 1 to 60, every seventh is missing, and
-/// most of the others are deleted. Returns the numbers of the live messages.
+/// Fills chat 1 so that few of its messages are live: of the numbers 1 to 60, every seventh is
+/// missing, and most of the others are deleted. Returns the numbers of the live messages.
 async fn create_mostly_deleted_messages(tenant: &Tenant) -> Vec<u64> {
     let stored: Vec<u64> = (1..=60).filter(|n| n % 7 != 0).collect();
     tenant.create_messages(1, stored.iter().copied()).await;
@@ -113,7 +114,8 @@ pub(crate) async fn complete_through_ends_before_the_first_number_that_may_still
     };
     tenant.execute([Command::CreateMessage(alias)]).await;
     assert_eq!(complete(0, 10).await, 5);
-    // Explained gaps count as complete, also after the last row, and if the window starts inside a gap.
+    // Explained gaps count as complete, also after the last row, and if the window starts inside a
+    // gap.
     explain(&tenant, 1, &[(6, 8)], 8).await;
     assert_eq!(complete(0, 10).await, 8);
     assert_eq!(complete(7, 10).await, 8);

@@ -1,4 +1,5 @@
-//! Which queries match which texts. `cases.jsonl` lists what people type and what they expect to find.
+//! Which queries match which texts. `cases.jsonl` lists what people type and what they expect to
+//! find.
 
 use super::{ChatAndNumber, Tenant, number_of};
 use model::search::{Query, words};
@@ -140,8 +141,8 @@ pub(crate) async fn a_phrase_may_end_with_the_first_letter_of_many_words(search:
     tenant.expect("\"the s", &all).await;
 }
 
-/// Compares the engine with `Query::match_tokens` on texts of a small vocabulary in which most words are
-/// prefixes or typos of others.
+/// Compares the engine with `Query::match_tokens` on texts of a small vocabulary in which most
+/// words are prefixes or typos of others.
 pub(crate) async fn a_search_finds_exactly_the_texts_that_its_query_matches(
     search: Arc<dyn Search>,
 ) {
@@ -169,7 +170,8 @@ pub(crate) async fn a_search_finds_exactly_the_texts_that_its_query_matches(
     }
 }
 
-/// The messages that `Query::match_tokens` finds, if these texts are the messages 1, 2, 3 .. of chat 1.
+/// The messages that `Query::match_tokens` finds, if these texts are the messages 1, 2, 3 .. of
+/// chat 1.
 fn matching<T: AsRef<str>>(query: &str, texts: &[T]) -> Vec<ChatAndNumber> {
     let query = Query::parse(query).expect("the query contains a token");
     let matches = |text: &T| {

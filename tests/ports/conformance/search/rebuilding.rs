@@ -1,5 +1,5 @@
-//! Conformance tests for every implementation of `Rebuild`. Each test gets an index of its own that two
-//! programs have opened.
+//! Conformance tests for every implementation of `Rebuild`. Each test gets an index of its own that
+//! two programs have opened.
 
 use super::{ChatAndNumber, Tenant, eventually, removed};
 use model::Millis;
@@ -44,7 +44,8 @@ pub(crate) async fn writes_during_a_rebuild_reach_both_indices([one, other]: [Op
         search: next.search.clone(),
         id: before.id,
     };
-    // The worst order: the removal reaches the new index before the removed message is copied there.
+    // The worst order: the removal reaches the new index before the removed message is copied
+    // there.
     other
         .search
         .write(&[removed(&gone, 2)])
@@ -78,7 +79,8 @@ pub(crate) async fn every_program_uses_the_finished_index([one, other]: [OpenedI
     one.rebuild.finish(&name).await.expect("finish");
     tenant.expect("new", &[(1, 2)]).await;
     tenant.expect("old", &[]).await;
-    // This program may not have noticed the switch and still try to write to two indices, which must work.
+    // This program may not have noticed the switch and still try to write to two indices, which
+    // must work.
     tenant.put([tenant.message((1, 3), "newer")]).await;
     tenant.expect("new", &[(1, 2), (1, 3)]).await;
     assert_eq!(other.rebuild.size().await.expect("size"), 2);

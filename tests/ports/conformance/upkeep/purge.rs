@@ -1,4 +1,5 @@
-//! Purging the contents of deleted chats and applications, and removing the rows of deleted applications.
+//! Purging the contents of deleted chats and applications, and removing the rows of deleted
+//! applications.
 
 use super::{drifts, purge, purge_all};
 use crate::conformance::fixture::{

@@ -1,4 +1,5 @@
-//! The transaction of `Writer::apply`: which rows it reads, its isolation from others, and its atomicity.
+//! The transaction of `Writer::apply`: which rows it reads, its isolation from others, and its
+//! atomicity.
 
 use crate::conformance::fixture::{
     NOW, Store, Tenant, content, create_message, delete_message, edit_message, edit_message_if,
@@ -246,8 +247,8 @@ pub(crate) async fn an_aborted_write_stores_all_rows_or_none(store: Store) {
         writing.abort();
         let _ = writing.await;
     }
-    // Every write locks the application, so this waits until the aborted ones have ended. They must not leave a
-    // lock behind.
+    // Every write locks the application, so this waits until the aborted ones have ended. They must
+    // not leave a lock behind.
     let name = Name::parse("renamed").expect("the name is valid");
     assert!(retry(|| store.applications.rename_application(tenant.id, &name, NOW)).await);
     tenant.create_messages(1, [10_000]).await;

@@ -71,8 +71,8 @@ async fn open_through_proxy() -> Option<(TestIndex, ElasticIndex, Proxy)> {
     index.open().await;
     let proxy = Proxy::before(&index.server.url, None).await;
     let through = index.open_at(&proxy.url());
-    // The first write also checks whether a new index is being built. Do that now, so that the next request is
-    // the one that the test makes.
+    // The first write also checks whether a new index is being built. Do that now, so that the next
+    // request is the one that the test makes.
     through.write(&[put(99, 1)]).await.unwrap();
     through
         .write(&[IndexWrite::Remove(entry(99, 2))])

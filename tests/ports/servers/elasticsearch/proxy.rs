@@ -16,7 +16,8 @@ use tokio_rustls::TlsAcceptor;
 pub(super) enum Fault {
     /// Does not forward the request, and responds with this status and error type.
     Refused(u16, &'static str),
-    /// Does not forward these documents of a bulk request, and responds with this status for each of them.
+    /// Does not forward these documents of a bulk request, and responds with this status for each
+    /// of them.
     Documents(Vec<String>, u16),
     /// Refuses the request with 413 if its body has more bytes.
     LargerThan(usize),

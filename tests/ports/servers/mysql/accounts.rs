@@ -97,8 +97,8 @@ async fn the_account_of_a_system_is_sufficient_for_all_its_programs(server: &str
     check_privileges(std::array::from_fn(|_| accounts.store("system"))).await;
 }
 
-/// Runs conformance tests on a store whose ports were opened by the API, the workers and `chat-worker
-/// reconcile`.
+/// Runs conformance tests on a store whose ports were opened by the API, the workers and
+/// `chat-worker reconcile`.
 async fn check_privileges(stores: [SqlStore; 3]) {
     let [api, worker, reconcile] = stores.map(Arc::new);
     let store = Store {

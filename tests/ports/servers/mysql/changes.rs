@@ -1,4 +1,5 @@
-//! Positions from an AUTO_INCREMENT, which need no lock, are not in the order of the commits: readers miss changes.
+//! Positions from an AUTO_INCREMENT, which need no lock, are not in the order of the commits:
+//! readers miss changes.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

@@ -1,4 +1,5 @@
-//! Test data: an application and the command that creates its first chat; and two ways to apply a command.
+//! Test data: an application and the command that creates its first chat; and two ways to apply a
+//! command.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

@@ -1,5 +1,5 @@
-//! A connection that breaks at COMMIT: the outcome is unknown until the command is applied again. And a process that
-//! is suspended before its COMMIT.
+//! A connection that breaks at COMMIT: the outcome is unknown until the command is applied again.
+//! And a process that is suspended before its COMMIT.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -27,7 +27,8 @@ enum Cut {
     Silent,
 }
 
-/// Forwards all traffic, and breaks the connection at the next COMMIT after a call of `cut_next_commit`.
+/// Forwards all traffic, and breaks the connection at the next COMMIT after a call of
+/// `cut_next_commit`.
 struct Proxy {
     port: u16,
     next: Arc<Mutex<Option<Cut>>>,
@@ -53,7 +54,8 @@ impl Proxy {
     }
 }
 
-/// Forwards in both directions until one side closes its connection or a cut is due, then closes both.
+/// Forwards in both directions until one side closes its connection or a cut is due, then closes
+/// both.
 async fn forward(mut client: TcpStream, mut server: TcpStream, next: Arc<Mutex<Option<Cut>>>) {
     let (mut request, mut response) = ([0; 16 * 1024], [0; 16 * 1024]);
     loop {

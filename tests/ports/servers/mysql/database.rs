@@ -1,7 +1,8 @@
 //! A separate database for each test.
 //!
-//! Creating tables takes longer than most tests, so the database of a successful test is emptied and reused
-//! by the next test. Databases that a test process leaves behind are removed by the next process.
+//! Creating tables takes longer than most tests, so the database of a successful test is emptied
+//! and reused by the next test. Databases that a test process leaves behind are removed by the next
+//! process.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -114,8 +115,8 @@ impl Database {
         rest.split(['/', '?']).next().unwrap().to_owned()
     }
 
-    /// The settings to connect through a proxy on this port, without TLS, so that the proxy can read the
-    /// statements.
+    /// The settings to connect through a proxy on this port, without TLS, so that the proxy can
+    /// read the statements.
     pub(super) fn settings_through(&self, port: u16) -> MysqlSettings {
         let (host, _) = self.server.rsplit_once('@').unwrap();
         let server = format!("{host}@127.0.0.1:{port}?ssl-mode=DISABLED");
@@ -177,8 +178,8 @@ impl Drop for Database {
     }
 }
 
-/// Runs a future in a thread and a runtime of its own: `drop` is not async, and a failed test has no runtime
-/// left.
+/// Runs a future in a thread and a runtime of its own: `drop` is not async, and a failed test has
+/// no runtime left.
 fn block_on_thread(future: impl Future<Output = ()> + Send + 'static) {
     let finished = std::thread::spawn(|| {
         let runtime = tokio::runtime::Builder::new_current_thread()

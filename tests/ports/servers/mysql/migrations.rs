@@ -102,13 +102,13 @@ async fn a_migration_that_was_killed_after_any_statement_can_be_repeated(server:
         for killed_after in 0..=statements.len() {
             let (executed, missing) = statements.split_at(killed_after);
             let creates = |sql: Option<&String>| sql.is_some_and(|sql| table_of(sql).is_some());
-            // A repeated migration creates missing tables and leaves the others. A point between two new tables shows nothing
-            // more, but takes a second.
+            // A repeated migration creates missing tables and leaves the others. A point between
+            // two new tables shows nothing more, but takes a second.
             if creates(executed.last()) && creates(missing.first()) {
                 continue;
             }
-            // Turn the complete schema into what a killed migration leaves: the tables and rows of its first statements, and a
-            // version that is marked as unfinished.
+            // Turn the complete schema into what a killed migration leaves: the tables and rows of
+            // its first statements, and a version that is marked as unfinished.
             let mut sql = format!(
                 "DELETE FROM _sqlx_migrations WHERE version > {version}; \
                  UPDATE _sqlx_migrations SET success = FALSE WHERE version = {version};"

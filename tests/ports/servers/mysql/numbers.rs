@@ -1,4 +1,5 @@
-//! Conformance tests of `SqlNumbers` on both servers, and of `MemoryNumbers` with blocks from MySQL.
+//! Conformance tests of `SqlNumbers` on both servers, and of `MemoryNumbers` with blocks from
+//! MySQL.
 
 use super::database::Database;
 use crate::conformance;

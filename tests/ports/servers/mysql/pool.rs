@@ -11,7 +11,8 @@ use testkit::servers::MARIADB;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 
-/// A store with this many connections at most. They arrive at the listener, and the test decides which ones reach the server.
+/// A store with this many connections at most. They arrive at the listener, and the test decides
+/// which ones reach the server.
 async fn store_behind_listener(database: &Database, connections: u32) -> (SqlStore, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut settings = database.settings_through(listener.local_addr().unwrap().port());
@@ -34,8 +35,8 @@ async fn forward_all(listener: TcpListener, server: String) {
     }
 }
 
-/// Forwards the next connection until `work` is done, and all later ones. Returns the two ends of that connection, which stay
-/// open.
+/// Forwards the next connection until `work` is done, and all later ones. Returns the two ends of
+/// that connection, which stay open.
 async fn lose_connection_after(
     listener: TcpListener,
     database: &Database,

@@ -17,8 +17,8 @@ pub(super) struct PrivateDatabaseServer {
 }
 
 impl PrivateDatabaseServer {
-    /// Starts the kind of server that `address` names, with a schema and an account `chat` that may only read
-    /// and write rows. Prints `SKIPPED` and returns `None` if tests have no servers.
+    /// Starts the kind of server that `address` names, with a schema and an account `chat` that may
+    /// only read and write rows. Prints `SKIPPED` and returns `None` if tests have no servers.
     pub(super) async fn start(address: &str) -> Option<Self> {
         let server = PrivateServer::start(address).await?;
         sqlx::any::install_default_drivers();

@@ -15,8 +15,8 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
         return;
     };
     let store = database.store();
-    // The content of the backup: an application with a chat whose messages were first numbered after the backup
-    // was made, so that their sequence is missing.
+    // The content of the backup: an application with a chat whose messages were first numbered
+    // after the backup was made, so that their sequence is missing.
     let app = AppId::from_random(rand::random());
     let chat_with = |number| ChatKey {
         app,

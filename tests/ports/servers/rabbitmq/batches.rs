@@ -21,7 +21,8 @@ async fn publish_as_one<const N: usize>(host: &VirtualHost, numbers: [u64; N]) {
     assert_eq!(published["routed"], true);
 }
 
-/// Acknowledges everything until no command is left, and returns the numbers and counts of earlier deliveries.
+/// Acknowledges everything until no command is left, and returns the numbers and counts of earlier
+/// deliveries.
 async fn ack_the_rest(deliveries: &mut dyn Deliveries) -> Vec<(u64, u32)> {
     deliveries.cancel().await;
     let mut rest = Vec::new();

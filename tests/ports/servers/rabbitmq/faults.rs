@@ -54,7 +54,8 @@ impl Load {
     }
 }
 
-/// Nothing is published while the broker is down, so the adapter notices only that the connection is lost.
+/// Nothing is published while the broker is down, so the adapter notices only that the connection
+/// is lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restart_of_the_broker_no_publish_is_refused() {
     let Some(mut broker) = PrivateServer::start(RABBITMQ).await else {

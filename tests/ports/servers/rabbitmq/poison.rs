@@ -1,4 +1,5 @@
-//! Deliveries that are not simply acknowledged: nacked, dropped, of a newer version, or dead letters.
+//! Deliveries that are not simply acknowledged: nacked, dropped, of a newer version, or dead
+//! letters.
 
 use super::commands::{TIMEOUT, ack_until, consume, message, next_delivery, number_of, publish};
 use super::virtual_host::in_virtual_host;
@@ -282,8 +283,8 @@ async fn dead_letters_can_be_listed_redriven_and_deleted() {
     .await;
 }
 
-/// The command stays with the worker until the dead-letter queue was declared again and the broker has
-/// confirmed the dead letter.
+/// The command stays with the worker until the dead-letter queue was declared again and the broker
+/// has confirmed the dead letter.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_letter_is_not_lost_while_its_queue_is_missing() {
     in_virtual_host(|host| async move {

@@ -33,8 +33,9 @@ fn api(host: &VirtualHost) -> RabbitQueue {
     .unwrap()
 }
 
-/// Waits until the worker has declared everything again. A test that deletes queues must not end earlier: RabbitMQ 4.0 can
-/// start no more queues, in any virtual host, after one was deleted while it was being declared.
+/// Waits until the worker has declared everything again. A test that deletes queues must not end
+/// earlier: RabbitMQ 4.0 can start no more queues, in any virtual host, after one was deleted while
+/// it was being declared.
 async fn wait_until_declared(worker: &RabbitQueue) {
     let deadline = Instant::now() + TIMEOUT;
     while let Err(missing) = worker.check().await {
@@ -104,7 +105,8 @@ async fn a_deleted_queue_is_declared_again_and_consumed() {
         delete(&host, "queues", "chat.messages").await;
         publish_until_confirmed(&api, message(2)).await;
         ack_until(&mut *deliveries, [2].into()).await;
-        // Message 2 may have been in `chat.unrouted`, but the next one is in the queue that was declared again.
+        // Message 2 may have been in `chat.unrouted`, but the next one is in the queue that was
+        // declared again.
         wait_until_declared(&worker).await;
         publish_until_confirmed(&api, message(3)).await;
         ack_until(&mut *deliveries, [3].into()).await;
@@ -192,8 +194,8 @@ async fn returned_commands_are_distinguished_from_confirmed_ones_under_load() {
         wait_until_ready(&api).await;
         delete(&host, "exchanges", "chat.unrouted").await;
         delete(&host, "queues", "chat.chats").await;
-        // Reserve all slots first: after the first returned message, `slot` fails until a check finds every queue
-        // again.
+        // Reserve all slots first: after the first returned message, `slot` fails until a check
+        // finds every queue again.
         let mut slots = Vec::new();
         for _ in 0..500 {
             slots.push(api.slot().await.unwrap());

@@ -45,8 +45,8 @@ impl VirtualHost {
     }
 
     pub(crate) fn new(server: &str, management: &str) -> Self {
-        // reqwest panics without a crypto provider. An error means that one is installed already, which is
-        // fine.
+        // reqwest panics without a crypto provider. An error means that one is installed already,
+        // which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         Self {
             server: server.trim_end_matches('/').to_owned(),

@@ -81,16 +81,16 @@ impl Fixture {
         last.expect("reads succeed without Redis")
     }
 
-    /// If Redis has no record of the scope, or one that is not trusted, `last_assigned` answers with an upper
-    /// bound from SQL.
+    /// If Redis has no record of the scope, or one that is not trusted, `last_assigned` answers
+    /// with an upper bound from SQL.
     async fn check_last_given(&self) {
         let bound = self.last_assigned().await;
         assert!(self.last <= bound, "{bound} is below {}", self.last);
         assert!(bound <= self.high().await);
     }
 
-    /// Checks that every given number was reserved in SQL, so that later blocks start above it, and closes
-    /// everything.
+    /// Checks that every given number was reserved in SQL, so that later blocks start above it, and
+    /// closes everything.
     async fn end(self) {
         assert!(self.last <= self.high().await);
         self.numbers.close().await.expect("close");
@@ -117,7 +117,8 @@ async fn no_number_is_given_twice_after_redis_restarts_with_older_data() {
     let Some(mut fixture) = Fixture::new().await else {
         return;
     };
-    // Numbers given after the snapshot: first within the block that it contains, then beyond that block.
+    // Numbers given after the snapshot: first within the block that it contains, then beyond that
+    // block.
     for further in [3, 5 * BLOCK] {
         fixture.take(2).await;
         fixture.redis.command(&["SAVE"]).unwrap();
@@ -131,8 +132,8 @@ async fn no_number_is_given_twice_after_redis_restarts_with_older_data() {
     fixture.end().await;
 }
 
-/// A replica that lacks the last numbers becomes the primary, and later the old primary again. Its process
-/// runs all the time, and its data are those of the replica.
+/// A replica that lacks the last numbers becomes the primary, and later the old primary again. Its
+/// process runs all the time, and its data are those of the replica.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_number_is_given_twice_after_a_failover_to_a_replica_and_back() {
     let Some(mut fixture) = Fixture::new().await else {
@@ -264,8 +265,8 @@ async fn a_confirm_that_redis_cannot_record_at_first_is_recorded_later() {
     fixture.end().await;
 }
 
-/// Takes numbers until `stopped` is set. Each number must be higher than every number returned to any task
-/// before the request started.
+/// Takes numbers until `stopped` is set. Each number must be higher than every number returned to
+/// any task before the request started.
 async fn take_until(
     stopped: Arc<AtomicBool>,
     numbers: Arc<RedisNumbers>,

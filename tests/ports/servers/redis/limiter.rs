@@ -1,4 +1,5 @@
-//! Conformance tests of `RedisLimiter`, and a test that its script computes the same as `ops::limits`.
+//! Conformance tests of `RedisLimiter`, and a test that its script computes the same as
+//! `ops::limits`.
 
 use super::Shared;
 use crate::conformance;

@@ -1,4 +1,5 @@
-//! Conformance tests of `RedisNumbers`, with blocks of several sizes from SQLite, and with blocks from MySQL.
+//! Conformance tests of `RedisNumbers`, with blocks of several sizes from SQLite, and with blocks
+//! from MySQL.
 
 use super::Shared;
 use crate::conformance;
@@ -73,8 +74,8 @@ mod blocks_of_mysql {
     crate::promises_of_numbers!(promises);
 }
 
-/// `Sequences` on SQLite that counts reservations. With `first_hangs` the first reservation never returns,
-/// and with `unavailable` all reservations fail.
+/// `Sequences` on SQLite that counts reservations. With `first_hangs` the first reservation never
+/// returns, and with `unavailable` all reservations fail.
 struct CountingSequences {
     inner: SqlStore,
     reservations: AtomicUsize,
@@ -135,7 +136,8 @@ async fn take(numbers: &RedisNumbers, scope: Scope) -> u64 {
     }
 }
 
-/// Takes numbers in 16 tasks per process, `each` numbers in every task. Returns all of them, sorted.
+/// Takes numbers in 16 tasks per process, `each` numbers in every task. Returns all of them,
+/// sorted.
 async fn take_together(processes: [Arc<RedisNumbers>; 2], scope: Scope, each: usize) -> Vec<u64> {
     let tasks = processes.iter().cycle().take(32).map(|numbers| {
         let numbers = numbers.clone();
@@ -179,8 +181,8 @@ async fn concurrent_processes_skip_no_number_and_reserve_no_extra_block() {
     assert_eq!(all, (1..=32).collect::<Vec<_>>());
     one.close().await.unwrap();
     other.close().await.unwrap();
-    // The 32nd number uses up half of the block, and exactly one of all callers reserved the next block
-    // early.
+    // The 32nd number uses up half of the block, and exactly one of all callers reserved the next
+    // block early.
     assert_eq!(sequences.reservations.load(Ordering::SeqCst), 2);
     let all = take_together([one.clone(), other.clone()], scope, 40).await;
     assert_eq!(all, (33..=32 * 41).collect::<Vec<_>>());

@@ -1,4 +1,5 @@
-//! A replica that takes over may lack the last numbers, and the old master may keep running beside it.
+//! A replica that takes over may lack the last numbers, and the old master may keep running beside
+//! it.
 
 use super::private_redis::PrivateRedis;
 use adapters::redis::RedisNumbers;
@@ -53,8 +54,8 @@ async fn a_promoted_replica_without_the_last_numbers_gives_none_of_them_again() 
         );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    // From here on the replica does not learn which numbers the master gives, in the block that it knows and
-    // in later ones.
+    // From here on the replica does not learn which numbers the master gives, in the block that it
+    // knows and in later ones.
     replica.command(&["REPLICAOF", "NO", "ONE"]).unwrap();
     given.extend(take(&before, scope, 3).await);
     let after = numbers(&replica);

@@ -1,5 +1,5 @@
-//! What the adapters need from a Redis server: the rights of the documented account are enough, and in a
-//! cluster all keys of a script are on the same node.
+//! What the adapters need from a Redis server: the rights of the documented account are enough, and
+//! in a cluster all keys of a script are on the same node.
 
 use super::endpoint;
 use super::private_redis::PrivateRedis;
@@ -23,7 +23,8 @@ async fn take(numbers: &RedisNumbers, scope: Scope, claim: IdempotencyClaim) -> 
     }
 }
 
-/// Uses everything that is stored in Redis: numbers with claims, rate limits and cached applications.
+/// Uses everything that is stored in Redis: numbers with claims, rate limits and cached
+/// applications.
 async fn use_everything(server: &RedisServer) {
     let dir = tempfile::tempdir().expect("a directory");
     let store = open_sqlite(&dir.path().join("chat.db"), None)

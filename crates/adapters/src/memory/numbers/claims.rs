@@ -1,5 +1,5 @@
-//! Recent requests with idempotency keys. The stored row decides what a key means; these records are used until
-//! the row is stored, and for a while after.
+//! Recent requests with idempotency keys. The stored row decides what a key means; these records
+//! are used until the row is stored, and for a while after.
 
 use crate::memory::queue::PUBLISH_DEADLINE;
 use model::error::Result;
@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use ports::{IdempotencyClaim, NumberGrant};
 use std::collections::{HashMap, VecDeque};
 
-/// The maximum number of claims; the oldest are removed first. A retried create is then recognized by its row, and
-/// a retried edit is carried out again, which changes nothing.
+/// The maximum number of claims; the oldest are removed first. A retried create is then recognized
+/// by its row, and a retried edit is carried out again, which changes nothing.
 const MOST_CLAIMS: usize = 65_536;
 
 #[derive(Default)]

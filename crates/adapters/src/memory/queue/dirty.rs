@@ -1,6 +1,7 @@
 //! The keys of rows that changed and are not indexed yet. Adding keys never blocks.
 //!
-//! The set is lost when the process ends. The comparison of store and index at the next start finds these rows.
+//! The set is lost when the process ends. The comparison of store and index at the next start finds
+//! these rows.
 
 use async_trait::async_trait;
 use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, VERSION};
@@ -15,7 +16,8 @@ use std::time::Instant;
 use telemetry::metrics;
 use tokio::sync::Notify;
 
-/// The maximum number of keys (about 5 MB). With more, the set is emptied, and store and index are compared instead.
+/// The maximum number of keys (about 5 MB). With more, the set is emptied, and store and index are
+/// compared instead.
 const MAX_KEYS: usize = 100_000;
 /// Keys in one delivery.
 const DELIVERY_KEYS: usize = 1_000;

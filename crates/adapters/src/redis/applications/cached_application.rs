@@ -1,5 +1,5 @@
-//! The text format of a cached application. An entry that cannot be parsed, for example one of another
-//! release, counts as not cached.
+//! The text format of a cached application. An entry that cannot be parsed, for example one of
+//! another release, counts as not cached.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

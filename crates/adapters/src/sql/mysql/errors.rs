@@ -33,8 +33,9 @@ fn meaning(number: u16) -> Meaning {
         1022 | 1062 | 1169 | 1586 | 1859 | 1020 => Conflict,
         // Lock wait timeout, deadlock, or a row that is locked under NOWAIT.
         1205 | 1213 | 3572 => Busy,
-        // NULL in a NOT NULL column, no default, or a value that is out of range, truncated, of the wrong
-        // type or character set, too long, too large for a packet or row, or refused by a CHECK.
+        // NULL in a NOT NULL column, no default, or a value that is out of range, truncated, of the
+        // wrong type or character set, too long, too large for a packet or row, or refused by a
+        // CHECK.
         1048 | 1118 | 1139 | 1153 | 1264 | 1265 | 1292 | 1300 | 1364 | 1366 | 1406 | 1690
         | 3819 | 3988 | 4025 => Refused,
         1040 | 1203 | 1226 | 1135 => {
@@ -116,9 +117,9 @@ fn unavailable(error: &sqlx::Error, check: &str) -> Error {
     Error::unavailable("database", format!("{error}; {check}"))
 }
 
-/// A COMMIT that failed because of a duplicate key, a lock or a read-only server wrote nothing. After any
-/// other error the outcome is unknown: the connection may have been lost, or the server may have crashed,
-/// before or after the commit.
+/// A COMMIT that failed because of a duplicate key, a lock or a read-only server wrote nothing.
+/// After any other error the outcome is unknown: the connection may have been lost, or the server
+/// may have crashed, before or after the commit.
 pub(super) fn classify_commit(error: sqlx::Error) -> Error {
     match number(&error) {
         Some(1062 | 1205 | 1213 | 1290 | 1792 | 1836) => classify(error),

@@ -1,6 +1,7 @@
 //! Work that one process does for all others.
 //!
-//! The lock belongs to a connection of its own, so the server releases it when the process ends or is cut off.
+//! The lock belongs to a connection of its own, so the server releases it when the process ends or
+//! is cut off.
 
 use super::super::SqlStore;
 use super::super::decode::ColumnReader;
@@ -14,8 +15,8 @@ const CLOSE_WHEN_IDLE: &str = "SET SESSION wait_timeout = 60";
 const PING_INTERVAL: Duration = Duration::from_secs(15);
 
 impl SqlStore {
-    /// Runs `work` on the search index. `None`, without running it, if another process does such work. Stops `work` with an
-    /// error if the connection to the server is lost.
+    /// Runs `work` on the search index. `None`, without running it, if another process does such
+    /// work. Stops `work` with an error if the connection to the server is lost.
     pub async fn with_index_lock<T>(&self, work: impl Future<Output = T>) -> Result<Option<T>> {
         let mut conn = self.backend.acquire(&self.writes).await?.detach();
         let locked = async {

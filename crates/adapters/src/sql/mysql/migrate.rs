@@ -1,8 +1,9 @@
-//! `chat-worker migrate`: creates the tables and updates them to the schema version of this program.
+//! `chat-worker migrate`: creates the tables and updates them to the schema version of this
+//! program.
 //!
-//! MySQL commits each statement that changes a table on its own, so a migration that was killed is applied
-//! in part. Every migration can therefore be repeated from its start (`IF NOT EXISTS`), and one that did
-//! not finish is repeated.
+//! MySQL commits each statement that changes a table on its own, so a migration that was killed is
+//! applied in part. Every migration can therefore be repeated from its start (`IF NOT EXISTS`), and
+//! one that did not finish is repeated.
 
 use super::super::decode::ColumnReader;
 use super::super::restore::{RaisedSequences, raise_every_sequence};
@@ -45,16 +46,16 @@ pub struct DatabaseOwner {
     pub adopts: bool,
 }
 
-/// Updates the tables to the schema version of this program; does nothing if they are up to date. Safe to
-/// run in several processes at once, and after a migration that was killed. `SchemaTooNew`: a newer program
-/// has migrated the database, and nothing was changed. `Busy`: another migration has been running for more
-/// than a minute, or the connection broke. A retry continues.
+/// Updates the tables to the schema version of this program; does nothing if they are up to date.
+/// Safe to run in several processes at once, and after a migration that was killed. `SchemaTooNew`:
+/// a newer program has migrated the database, and nothing was changed. `Busy`: another migration
+/// has been running for more than a minute, or the connection broke. A retry continues.
 pub async fn migrate(settings: &MysqlSettings) -> Result<Migrated> {
     migrate_for(settings, None).await
 }
 
-/// Like `migrate`, and records the owner of the database. `Invalid`: the database belongs to another system, and
-/// nothing was changed.
+/// Like `migrate`, and records the owner of the database. `Invalid`: the database belongs to
+/// another system, and nothing was changed.
 pub async fn migrate_for(
     settings: &MysqlSettings,
     owner: Option<&DatabaseOwner>,
@@ -91,8 +92,8 @@ async fn migrate_on(
         Some(owner) => !is_recorded(conn, owner).await?,
         None => false,
     };
-    // sqlx refuses to continue after an unfinished migration. Without its record, sqlx runs that migration
-    // again.
+    // sqlx refuses to continue after an unfinished migration. Without its record, sqlx runs that
+    // migration again.
     let delete = "DELETE FROM _sqlx_migrations WHERE success = FALSE";
     unless_table_missing(conn.execute(delete).await)?;
     tokio::select! {
@@ -112,8 +113,9 @@ async fn migrate_on(
     Ok(Migrated { before, after })
 }
 
-/// Returns when the server has released the lock, because the connection of the migration broke. The migration itself may wait
-/// forever then: while a table is changed, nothing is sent, and a NAT or a load balancer drops such a connection silently.
+/// Returns when the server has released the lock, because the connection of the migration broke.
+/// The migration itself may wait forever then: while a table is changed, nothing is sent, and a NAT
+/// or a load balancer drops such a connection silently.
 async fn lock_lost(options: &AnyConnectOptions) {
     loop {
         tokio::time::sleep(LOCK_CHECK_INTERVAL).await;
@@ -136,7 +138,8 @@ async fn is_lock_free(options: &AnyConnectOptions) -> Result<bool> {
     Ok(ColumnReader::over(&row).get::<Option<i64>>()? == Some(1))
 }
 
-/// Whether `owner` is recorded already. Fails if another owner is recorded, unless `owner` adopts the database.
+/// Whether `owner` is recorded already. Fails if another owner is recorded, unless `owner` adopts
+/// the database.
 async fn is_recorded(conn: &mut AnyConnection, owner: &DatabaseOwner) -> Result<bool> {
     let row = unless_table_missing(conn.fetch_optional("SELECT name FROM owner").await)?;
     let Some(row) = row.flatten() else {
@@ -197,8 +200,8 @@ fn migration_error(error: MigrateError) -> Error {
     }
 }
 
-/// To be called after the database was restored from a backup, while nothing else writes to it. Raises
-/// every sequence far above any number that can have been taken since the backup.
+/// To be called after the database was restored from a backup, while nothing else writes to it.
+/// Raises every sequence far above any number that can have been taken since the backup.
 pub async fn after_restore(settings: &MysqlSettings) -> Result<RaisedSequences> {
     let mut store = open_mysql(settings)?;
     store.backend.statement_timeout = Duration::MAX;

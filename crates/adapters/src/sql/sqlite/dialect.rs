@@ -16,7 +16,8 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
     or_add_to_count: " ON CONFLICT (kind, app_id, chat_number) \
                       DO UPDATE SET n = n + excluded.n, bytes = bytes + excluded.bytes",
     or_add_to_last: " ON CONFLICT (app_id) DO UPDATE SET last = last + excluded.last",
-    // DELETE has a LIMIT only if SQLite was compiled with it: https://www.sqlite.org/lang_delete.html
+    // DELETE has a LIMIT only if SQLite was compiled with it:
+    // https://www.sqlite.org/lang_delete.html
     delete_some: |table, primary_key, condition| {
         format!(
             "DELETE FROM {table} WHERE ({primary_key}) IN \
@@ -74,8 +75,9 @@ fn classify_sqlite(error: sqlx::Error) -> Error {
     }
 }
 
-/// A COMMIT that failed because the disk was full or the database busy wrote no commit record. After an I/O
-/// error the outcome is unknown: the record can be in the log although the sync failed.
+/// A COMMIT that failed because the disk was full or the database busy wrote no commit record.
+/// After an I/O error the outcome is unknown: the record can be in the log although the sync
+/// failed.
 fn classify_sqlite_commit(error: sqlx::Error) -> Error {
     match primary_code(&error) {
         Some(code::FULL | code::BUSY) => classify_sqlite(error),
