@@ -5,7 +5,7 @@
 //! `observe`, `validate`, `build`, `apply`, `scaling` and `status`. The modules that decide
 //! (`validate`, `maintenance`, `scaling`, `build`) are pure: they take the time and the observed
 //! state as arguments. Only `apply`, `signing_key` and `status` write to the cluster. `application`
-//! does the same for a `ChatApplication`, which is much less.
+//! does the same for a `ChatApplication`, in fewer steps.
 
 pub mod application;
 pub mod apply;

@@ -3,7 +3,7 @@
 //! A create with an idempotency key was accepted under two numbers, because Redis lost its record
 //! in between. Edits, deletes and the delete of the chat are in the queue too. Workers take
 //! commands in any order, and read and write in separate steps. They may assume that a message is
-//! new and not look for its row. The library's own planner (`persist::plan`) decides what they
+//! new and not look for its row. The real planner (`ops::persist::plan`) decides what they
 //! write. Inserting a row that already exists is a conflict, and the command is requeued. The model
 //! keeps rows and sets of commands in a few bytes and converts them for the planner.
 

@@ -1,4 +1,4 @@
-//! Helpers for black-box tests: they start the programs, send requests, and check the responses.
+//! The helpers of all tests: they start the programs, send requests, and check the responses.
 
 pub mod addresses;
 pub mod browser;

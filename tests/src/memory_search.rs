@@ -1,5 +1,5 @@
-//! A search index in memory that reads every document for every query: the rules of `ops::search`
-//! without any optimisation. The faster engines have to return the same results.
+//! A search index in memory that reads every document for every query: the rules of
+//! `model::search` without any optimisation. The faster engines have to return the same results.
 
 use async_trait::async_trait;
 use model::error::Result;

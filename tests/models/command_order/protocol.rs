@@ -243,7 +243,7 @@ impl Model {
 }
 
 impl Protocol {
-    /// Calls the library's planner. If a rule is switched off, first removes the commands, or the
+    /// Calls the real planner. If a rule is switched off, first removes the commands, or the
     /// changes in stubs, that a protocol without this rule would ignore.
     pub(super) fn plan(self, mut commands: Vec<Command>, mut seen: Rows) -> Writes {
         if !self.field_revs {

@@ -1,5 +1,5 @@
-//! Compact forms of rows and plans for the model, and their conversion from and to the library's
-//! types.
+//! Compact forms of rows and plans for the model, and their conversion from and to the types of
+//! the real planner.
 
 use super::commands;
 use model::rows::{ChatRow, CommandOutcome, CountKey, ExistingRows, Keys, MessageRow, Plan};

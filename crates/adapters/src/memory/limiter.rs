@@ -15,7 +15,7 @@ const DEFAULT_CAPACITY: usize = 100_000;
 
 pub struct MemoryLimiter {
     capacity: usize,
-    /// When each bucket will be empty, in microseconds (`limits::take`).
+    /// When each bucket will be empty, in microseconds (`rates::take`).
     tats: Mutex<HashMap<Box<str>, i64>>,
 }
 

@@ -43,7 +43,7 @@ pub struct RedisLimiter {
 /// A bucket as Redis last returned it, with the requests that this process has allowed since.
 struct KnownBucket {
     asked_at: Millis,
-    /// When it will be empty, in microseconds (`limits::take`).
+    /// When it will be empty, in microseconds (`rates::take`).
     tat_us: i64,
     /// The requests that are not counted in Redis yet.
     uncounted: u64,

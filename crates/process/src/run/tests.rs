@@ -1,5 +1,5 @@
-//! Tests of the command lines of all programs. `standalone` tests variables, because only a new
-//! process can have its own.
+//! Tests of the command lines of all programs. `tests/programs/standalone` tests variables, because
+//! only a new process can have its own.
 
 use super::*;
 use crate::command_line::{default, example, markdown, parse, settings, show};

@@ -1,5 +1,5 @@
 //! Tests of all settings, with valid and invalid values. They are passed as flags, so that the
-//! environment has no effect. `cli` and `standalone` test variables.
+//! environment has no effect. `tests/programs/standalone` tests variables.
 
 use super::*;
 use clap::Command;

@@ -1,5 +1,5 @@
 //! Conformance tests of `RedisLimiter`, and a test that its script computes the same as
-//! `ops::limits`.
+//! `model::rates`.
 
 use super::Shared;
 use crate::conformance;
