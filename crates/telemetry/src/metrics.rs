@@ -17,6 +17,7 @@ mod upkeep;
 pub use commands::{BatchOutcome, batch, command_ages, dead_lettered, outcomes};
 pub use events::{event_delay, stream_closed, stream_opened, stream_refused, webhook_request};
 pub use http::http_request;
+#[cfg(feature = "otlp")]
 pub(crate) use http::known_method;
 pub use index::{IndexWriteOutcome, index_lag, index_writes};
 pub use numbers::{number_assigned, number_block_reserved, number_gap};
