@@ -45,9 +45,9 @@ impl AdminServer {
             self.task.await.context("the admin server panicked")
         };
         match tokio::time::timeout(timeout, both).await {
-            Ok(Ok(())) => tracing::info!("stopped"),
+            Ok(Ok(())) => tracing::info!(target: "process", "stopped"),
             Ok(Err(error)) => return Err(error),
-            Err(_) => tracing::warn!("stopping took too long; {consequence}"),
+            Err(_) => tracing::warn!(target: "process", "stopping took too long; {consequence}"),
         }
         Ok(())
     }
