@@ -18,9 +18,18 @@ pub struct Servers {
     /// The prefix of all keys in Redis and of the names of search indices.
     pub key_prefix: String,
     pub numbering: Numbering,
+    /// `None` if the journal is off.
+    pub journal: Option<JournalLimits>,
     /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file
     /// itself.
     pub mysql_ca_file: Option<String>,
+}
+
+/// How much the journal keeps. Its oldest entries go when either limit is reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JournalLimits {
+    pub max_age_seconds: u64,
+    pub max_bytes: u64,
 }
 
 /// Where numbers are assigned.

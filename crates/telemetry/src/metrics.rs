@@ -8,6 +8,7 @@ mod commands;
 mod events;
 mod http;
 mod index;
+mod journal;
 mod numbers;
 mod process;
 mod queues;
@@ -20,6 +21,7 @@ pub use http::http_request;
 #[cfg(feature = "otlp")]
 pub(crate) use http::known_method;
 pub use index::{IndexWriteOutcome, index_lag, index_writes};
+pub use journal::{journal_reach, journal_status, replayed};
 pub use numbers::{number_assigned, number_block_reserved, number_gap};
 pub use process::component_ready;
 pub use queues::{delivered, enqueued, settled};
@@ -35,6 +37,7 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
         events::register,
         http::register,
         index::register,
+        journal::register,
         numbers::register,
         process::register,
         queues::register,

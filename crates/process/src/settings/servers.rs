@@ -1,10 +1,12 @@
 //! Where the servers of a cluster are, and how their connections are protected.
 
 use super::parse::{self, CaFile};
-use super::{InvalidSettings, invalid, problem};
+use super::{InvalidSettings, Switch, invalid, problem};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, ValueEnum};
-use model::endpoint::{Endpoint, Numbering, Servers, Trust, check_credentials, complete_url};
+use clap::{Args, ValueEnum, value_parser};
+use model::endpoint::{
+    Endpoint, JournalLimits, Numbering, Servers, Trust, check_credentials, complete_url,
+};
 use secrecy::{ExposeSecret, SecretString};
 use std::fmt;
 
@@ -75,6 +77,19 @@ pub struct ServerSettings {
     /// Must be equal in all processes.
     #[arg(long, env = "CHAT_NUMBERING", default_value = "redis", value_parser = numbering())]
     numbering: Numbering,
+    /// The journal in RabbitMQ, from which workers store again what the database loses: on or off.
+    /// Must be equal in all processes.
+    #[arg(long, env = "CHAT_JOURNAL", default_value = "on")]
+    journal: Switch,
+    /// How long the journal keeps what was accepted. Choose more than the time between two backups.
+    /// 60 to 31622400.
+    #[arg(long, env = "CHAT_JOURNAL_MAX_AGE_SECONDS", default_value = "90000",
+          value_parser = value_parser!(u64).range(60..=31_622_400))]
+    journal_max_age_seconds: u64,
+    /// How much disk the journal may use on each node of RabbitMQ. At least 1048576.
+    #[arg(long, env = "CHAT_JOURNAL_MAX_BYTES", default_value = "2147483648",
+          value_parser = value_parser!(u64).range(1 << 20..1 << 63))]
+    journal_max_bytes: u64,
 }
 
 /// A server that a connection may reach without TLS.
@@ -187,6 +202,10 @@ impl ServerSettings {
                     otlp,
                     key_prefix: self.key_prefix.clone(),
                     numbering: self.numbering,
+                    journal: (self.journal == Switch::On).then_some(JournalLimits {
+                        max_age_seconds: self.journal_max_age_seconds,
+                        max_bytes: self.journal_max_bytes,
+                    }),
                     mysql_ca_file: self.ca_file(Server::Mysql).map(|file| file.path.clone()),
                 })
             }
