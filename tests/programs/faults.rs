@@ -121,7 +121,7 @@ struct ClusterOnOwnServers {
 impl ClusterOnOwnServers {
     async fn start(servers: PrivateServers, seed: Seed) -> Self {
         let settings = [("CHAT_NUMBER_BLOCK", "16")];
-        let cluster = Cluster::start_on(&servers, TWO_OF_EACH, &settings).await;
+        let cluster = Cluster::start_on(servers.addresses(), TWO_OF_EACH, &[], &settings).await;
         let client = Client::new(&cluster.addresses()).await;
         let mut load = Load::new(u64::MAX).with_pause(PAUSE);
         load.prepare(&client, 2, 5).await;

@@ -21,7 +21,7 @@ use member::Member;
 pub use member::Role;
 use namespace::Namespace;
 pub use private_servers::PrivateServers;
-pub use servers::Database;
+pub use servers::{Database, Servers};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -112,14 +112,28 @@ impl Cluster {
         Some(Self::start_in(namespace, size, more_settings, api_settings).await)
     }
 
-    /// Starts a cluster on servers that the test may kill.
+    /// Starts a cluster on servers that all end with the test. `settings` are additional settings
+    /// of all programs.
     pub async fn start_on(
-        servers: &PrivateServers,
+        servers: Servers,
         size: Size,
+        settings: &[(&str, &str)],
         api_settings: &[(&str, &str)],
     ) -> Self {
-        let namespace = Namespace::on(servers.addresses()).await;
-        Self::start_in(namespace, size, &[], api_settings).await
+        let namespace = Namespace::on(servers).await;
+        Self::start_in(namespace, size, settings, api_settings).await
+    }
+
+    /// Like `start_on`, but on the shared servers, except those that `replace` replaces.
+    pub async fn start_replacing(
+        replace: impl FnOnce(&mut Servers),
+        size: Size,
+        settings: &[(&str, &str)],
+        api_settings: &[(&str, &str)],
+    ) -> Option<Self> {
+        let mut namespace = Namespace::new(Database::Mysql).await?;
+        namespace.replace_servers(replace).await;
+        Some(Self::start_in(namespace, size, settings, api_settings).await)
     }
 
     async fn start_in(
@@ -203,7 +217,7 @@ impl Cluster {
                 .collect(),
             admin_key: self.admin_key.clone(),
             queues: Some(Queues::new(
-                self.namespace.management(),
+                &self.namespace.management(),
                 self.namespace.vhost(),
             )),
         }

@@ -22,6 +22,7 @@ pub mod program;
 pub mod prometheus;
 pub mod proxy;
 pub mod queues;
+pub mod replicated;
 pub mod repository;
 pub mod response;
 pub mod seed;

@@ -5,13 +5,14 @@
 use super::skip::require_success;
 use crate::servers;
 use crate::skip::OFFLINE;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
 /// Killed when dropped, and when the thread that started it ends.
 pub struct PrivateServer {
     service: &'static str,
-    arguments: &'static [&'static str],
+    arguments: Vec<String>,
     dir: TempDir,
     process: Option<Child>,
 }
@@ -25,7 +26,7 @@ impl PrivateServer {
     }
 
     /// The same with additional arguments for the server's command line.
-    pub async fn start_with(name: &str, arguments: &'static [&'static str]) -> Option<Self> {
+    pub async fn start_with(name: &str, arguments: &[&str]) -> Option<Self> {
         let mut is_possible = Command::new(format!("{OFFLINE}/is-possible"));
         if !require_success("root, to start and kill servers", &mut is_possible) {
             return None;
@@ -41,7 +42,7 @@ impl PrivateServer {
         };
         let mut server = Self {
             service,
-            arguments,
+            arguments: arguments.iter().map(|&word| word.to_owned()).collect(),
             dir: tempfile::tempdir().expect("a directory"),
             process: None,
         };
@@ -54,7 +55,7 @@ impl PrivateServer {
         let process = Command::new(format!("{OFFLINE}/serve"))
             .arg(self.service)
             .arg(self.dir.path())
-            .args(self.arguments)
+            .args(&self.arguments)
             .env("END_WITH_PARENT", "1")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -75,6 +76,16 @@ impl PrivateServer {
         let mut pairs = addresses.lines().filter_map(|line| line.split_once('='));
         let address = pairs.find(|(other, _)| *other == name);
         address.expect("the server has this address").1.to_owned()
+    }
+
+    /// The directory with the server's files. Its data are in `data`.
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// False after `kill`. A suspended server is running.
+    pub fn is_running(&self) -> bool {
+        self.process.is_some()
     }
 
     /// Kills the server without a clean shutdown.

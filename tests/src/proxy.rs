@@ -61,11 +61,9 @@ impl Proxy {
                     () = wait_for_drop(&mut alive) => return,
                 };
                 let server = current_server.lock().expect(NO_PANIC).clone();
-                let (Ok((client, _)), Ok(server)) = (client, TcpStream::connect(server).await)
-                else {
-                    continue;
-                };
-                tokio::spawn(forward(client, server, seen.clone(), recorded.clone()));
+                if let Ok((client, _)) = client {
+                    tokio::spawn(forward(client, server, seen.clone(), recorded.clone()));
+                }
             }
         });
         Self {
@@ -174,13 +172,25 @@ fn contains(bytes: &[u8], expected: &[u8]) -> bool {
         .any(|window| window == expected)
 }
 
-/// Forwards data until either side closes its connection, or `cut` is called.
+/// Connects to `server`, and forwards data until either side closes its connection, or `cut` is
+/// called.
 async fn forward(
     client: TcpStream,
-    server: TcpStream,
+    server: String,
     state: watch::Receiver<State>,
     held: Arc<Mutex<Vec<u8>>>,
 ) {
+    let Ok(server) = TcpStream::connect(server).await else {
+        return;
+    };
+    // Otherwise the second part of a message waits 40 ms for the acknowledgement of the first.
+    if client
+        .set_nodelay(true)
+        .and(server.set_nodelay(true))
+        .is_err()
+    {
+        return;
+    }
     let (consumes, consumed) = watch::channel(false);
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();

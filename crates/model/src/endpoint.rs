@@ -121,6 +121,36 @@ pub fn check_credentials(url: &str) -> Result<(), &'static str> {
     }
 }
 
+/// One URL for each host of a URL such as `amqps://user:password@first:5671,second:5671/vhost`.
+/// There is always at least one.
+pub fn urls_of_hosts(url: &str) -> Vec<String> {
+    let (before, hosts, after) = split_at_hosts(url);
+    let urls = hosts.split(',');
+    urls.map(|host| format!("{before}{host}{after}")).collect()
+}
+
+/// The text before the hosts of a URL, the hosts with their ports, and the text after them.
+fn split_at_hosts(url: &str) -> (&str, &str, &str) {
+    let authority = url.find("//").map_or(0, |slashes| slashes + 2);
+    let length = url[authority..].find(['/', '?', '#']);
+    let (start, after) = url.split_at(length.map_or(url.len(), |length| authority + length));
+    let credentials = start[authority..].rfind('@').map_or(0, |at| at + 1);
+    let (before, hosts) = start.split_at(authority + credentials);
+    (before, hosts, after)
+}
+
+/// Adds the port to each of these hosts, separated by commas, that has none.
+fn with_port(hosts: &str, port: &str) -> String {
+    let complete = |host: &str| {
+        if port.is_empty() || host.contains(':') && !host.ends_with(']') {
+            host.to_owned()
+        } else {
+            format!("{host}:{port}")
+        }
+    };
+    hosts.split(',').map(complete).collect::<Vec<_>>().join(",")
+}
+
 /// The keys of a Secret, or the files in a directory, that can replace a URL. Operators of servers
 /// write Secrets with these keys:
 /// https://servicebinding.io/spec/core/1.1.0/#well-known-secret-entries
@@ -153,31 +183,21 @@ pub fn join_url(part: impl Fn(&str) -> Option<String>) -> Option<String> {
         (user, password) if user.is_empty() && password.is_empty() => String::new(),
         (user, password) => format!("{user}:{password}@"),
     };
-    let after = |separator: char, text: String| {
-        if text.is_empty() {
-            text
-        } else {
-            format!("{separator}{text}")
-        }
-    };
-    let port = after(':', text("port"));
-    let path = after('/', encoded("database") + &encoded("vhost"));
-    Some(format!("//{credentials}{host}{port}{path}"))
+    let hosts = with_port(&host, &text("port"));
+    let path = encoded("database") + &encoded("vhost");
+    let slash = if path.is_empty() { "" } else { "/" };
+    Some(format!("//{credentials}{hosts}{slash}{path}"))
 }
 
-/// Adds the scheme to a URL from `join_url`, and the port if it has none. Any other URL stays as it
-/// is.
+/// Adds the scheme to a URL from `join_url`, and the port to each host that has none. Any other URL
+/// stays as it is.
 pub fn complete_url(url: &str, scheme: &str, port: u16) -> String {
-    let Some(rest) = url.strip_prefix("//") else {
+    if !url.starts_with("//") {
         return url.to_owned();
-    };
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let host = authority.rsplit('@').next().unwrap_or_default();
-    if host.contains(':') && !host.ends_with(']') {
-        format!("{scheme}:{url}")
-    } else {
-        format!("{scheme}://{authority}:{port}{path}")
     }
+    let (before, hosts, after) = split_at_hosts(url);
+    let hosts = with_port(hosts, &port.to_string());
+    format!("{scheme}:{before}{hosts}{after}")
 }
 
 fn percent_encode(text: &str) -> String {
@@ -240,6 +260,8 @@ mod tests {
                 "mysql://chat:p%40ss%2Fw%25rd@db:3306/chat",
             ),
             ("host=rabbit port=1 vhost=/", "mysql://rabbit:1/%2F"),
+            ("host=a,b:2 port=1", "mysql://a:1,b:2"),
+            ("host=a,b", "mysql://a:3306,b:3306"),
             ("host=::1 password=x", "mysql://:x@[::1]:3306"),
         ] {
             let part = |name: &str| {
@@ -253,6 +275,17 @@ mod tests {
         }
         assert_eq!(join_url(|_| None), None);
         assert_eq!(complete_url("amqps://a", "mysql", 3306), "amqps://a");
+    }
+
+    #[test]
+    fn each_host_of_a_url_gets_the_rest_of_the_url() {
+        assert_eq!(
+            urls_of_hosts("amqps://u:p,@w@a:1,[::1]/v,h?x=y"),
+            ["amqps://u:p,@w@a:1/v,h?x=y", "amqps://u:p,@w@[::1]/v,h?x=y"]
+        );
+        for url in ["https://a", "a", "", "a@b//c"] {
+            assert_eq!(urls_of_hosts(url), [url]);
+        }
     }
 
     #[test]

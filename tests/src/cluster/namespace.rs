@@ -15,8 +15,8 @@ pub(super) struct Namespace {
     servers: Servers,
     /// Also the prefix of keys and indices.
     name: String,
-    /// Whether other tests use the same servers, so that the namespace must be removed from them.
-    shared: bool,
+    /// The servers that other tests use, too, so that the namespace must be removed from them.
+    shared: Option<Servers>,
 }
 
 impl Namespace {
@@ -37,15 +37,29 @@ impl Namespace {
         Self::create(servers, "e2e".to_owned(), false).await
     }
 
-    async fn create(servers: Servers, name: String, shared: bool) -> Self {
+    async fn create(servers: Servers, name: String, is_shared: bool) -> Self {
         let namespace = Self {
+            shared: is_shared.then(|| servers.clone()),
             servers,
             name,
-            shared,
         };
         let created = namespace.servers.create(&namespace.name).await;
         created.unwrap_or_else(|error| panic!("cannot create {}: {error:#}", namespace.name));
         namespace
+    }
+
+    /// Moves the namespace from some of the shared servers to ones that end with the test.
+    pub(super) async fn replace_servers(&mut self, replace: impl FnOnce(&mut Servers)) {
+        let before = self.servers.clone();
+        replace(&mut self.servers);
+        let created = async {
+            if self.servers.database != before.database {
+                self.servers.create_database(&self.name).await?;
+            }
+            self.servers.create_vhost(&self.name).await
+        };
+        let created = created.await;
+        created.unwrap_or_else(|error| panic!("cannot create {}: {error:#}", self.name));
     }
 
     /// The settings that every program of the cluster needs.
@@ -79,8 +93,8 @@ impl Namespace {
         &self.name
     }
 
-    pub(super) fn management(&self) -> &str {
-        &self.servers.management
+    pub(super) fn management(&self) -> String {
+        self.servers.management_api()
     }
 
     /// Ends the grace period of all numbers that still wait for an explanation. Returns the number
@@ -118,10 +132,10 @@ impl Namespace {
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        if !self.shared {
+        let Some(servers) = self.shared.take() else {
             return;
-        }
-        let (servers, name) = (self.servers.clone(), self.name.clone());
+        };
+        let name = self.name.clone();
         // A thread with its own runtime, because `drop` cannot wait on the runtime of the test.
         let removed = std::thread::spawn(move || {
             let mut runtime = tokio::runtime::Builder::new_current_thread();

@@ -33,7 +33,7 @@ impl PrivateServers {
         })
     }
 
-    pub(super) fn addresses(&self) -> Servers {
+    pub fn addresses(&self) -> Servers {
         Servers {
             database: self.mysql.address(MYSQL),
             redis: self.redis.address(REDIS),

@@ -4,6 +4,7 @@
 use crate::http::http;
 use crate::servers as stack;
 use anyhow::{Context, Result};
+use model::endpoint::urls_of_hosts;
 use serde_json::{Map, Value, json};
 use sqlx::{Connection, Executor, MySqlConnection, Row};
 use std::collections::BTreeSet;
@@ -18,12 +19,12 @@ pub enum Database {
 
 /// URLs with accounts that have all permissions.
 #[derive(Clone)]
-pub(super) struct Servers {
-    pub(super) database: String,
-    pub(super) redis: String,
-    pub(super) rabbitmq: String,
-    pub(super) management: String,
-    pub(super) elasticsearch: String,
+pub struct Servers {
+    pub database: String,
+    pub redis: String,
+    pub rabbitmq: String,
+    pub management: String,
+    pub elasticsearch: String,
 }
 
 /// Longer than the grace period of any gap pass.
@@ -46,22 +47,33 @@ impl Servers {
 
     /// Creates the database and the virtual host. Redis and Elasticsearch need no preparation.
     pub(super) async fn create(&self, name: &str) -> Result<()> {
+        self.create_database(name).await?;
+        self.create_vhost(name).await
+    }
+
+    pub(super) async fn create_database(&self, name: &str) -> Result<()> {
         let create = format!("CREATE DATABASE {}", database_of(name));
-        self.execute(&create).await?;
+        self.execute(&create).await
+    }
+
+    /// The URL of the management API of RabbitMQ's first node.
+    pub(super) fn management_api(&self) -> String {
+        let first = urls_of_hosts(&self.management).swap_remove(0);
+        first.trim_end_matches('/').to_owned()
+    }
+
+    pub(super) async fn create_vhost(&self, name: &str) -> Result<()> {
         let http = http();
-        let vhost = format!(
-            "{}/api/vhosts/{name}",
-            self.management.trim_end_matches('/')
-        );
+        let vhost = format!("{}/api/vhosts/{name}", self.management_api());
         http.put(vhost)
             .json(&json!({}))
             .send()
             .await?
             .error_for_status()?;
-        let account = reqwest::Url::parse(&self.management)?;
+        let account = reqwest::Url::parse(&self.management_api())?;
         let permissions = format!(
             "{}/api/permissions/{name}/{}",
-            self.management.trim_end_matches('/'),
+            self.management_api(),
             account.username()
         );
         let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
@@ -119,7 +131,7 @@ impl Servers {
     pub(super) async fn publish(&self, name: &str, queue: &str, body: &str) -> Result<()> {
         let publish = format!(
             "{}/api/exchanges/{name}/amq.default/publish",
-            self.management.trim_end_matches('/')
+            self.management_api()
         );
         let message = json!({
             "properties": { "delivery_mode": 2 },
@@ -180,10 +192,7 @@ impl Servers {
     }
 
     async fn remove_vhost(&self, name: &str) -> Result<()> {
-        let vhost = format!(
-            "{}/api/vhosts/{name}",
-            self.management.trim_end_matches('/')
-        );
+        let vhost = format!("{}/api/vhosts/{name}", self.management_api());
         let response = http().delete(vhost).send().await?;
         if response.status() != 404 {
             response.error_for_status()?;
