@@ -266,6 +266,11 @@ async fn store_batch(
                 let detail = "another object is stored under this number".to_owned();
                 dead_letter(queue, settlement, DeadLetterReason::Collision, detail).await;
             }
+            (CommandResult::Done(CommandOutcome::UnknownApplication), _) => {
+                let detail = "the database does not contain its application".to_owned();
+                let reason = DeadLetterReason::UnknownApplication;
+                dead_letter(queue, settlement, reason, detail).await;
+            }
             (CommandResult::Done(_), Ok(())) => settlement.ack().await,
             // Stored, but the index command was not confirmed. When the command is delivered again,
             // its row is found and the index command is published again.

@@ -296,6 +296,8 @@ pub enum DeadLetterReason {
     /// The store fails on the command, while it stores others.
     Failed,
     Collision,
+    /// The database has no row for the application of the command.
+    UnknownApplication,
 }
 
 impl DeadLetterReason {

@@ -301,7 +301,8 @@ impl Sub for Count {
     }
 }
 
-/// The result of one command. Its delivery may be acknowledged after every outcome but `Collision`.
+/// The result of one command. Its delivery may be acknowledged after every outcome but
+/// `UnknownApplication` and `Collision`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, AsRefStr, VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum CommandOutcome {
@@ -321,6 +322,9 @@ pub enum CommandOutcome {
     PreconditionFailed,
     /// The application was deleted meanwhile, so the command has no effect.
     ApplicationDeleted,
+    /// The database has no row for the application. A deleted one keeps its row, so the database
+    /// has lost it or never had it. Nothing was changed, and the command is still wanted.
+    UnknownApplication,
     /// The number belongs to another uid. This must not happen, because each number is assigned
     /// only once. Nothing was changed.
     Collision,

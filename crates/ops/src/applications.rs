@@ -97,9 +97,12 @@ impl Ops {
                 ..
             } if earlier != fingerprint => return Err(Error::IdempotencyMismatch),
             Creation::Existing { token, .. } => token,
+            Creation::Deleted => return Err(Error::Gone),
         };
+        // If it is missing now, it was either deleted or lost in a failover. A retry finds out.
+        let missing = || Error::Busy("the application has just been deleted or lost".into());
         let found = self.ports.application_records.find(token).await?;
-        let app = found.ok_or(Error::Gone)?.app;
+        let app = found.ok_or_else(missing)?.app;
         Ok(CreatedApplication {
             application: self.application(authenticated(app)).await?,
             api_key: None,

@@ -11,9 +11,9 @@ use model::{
 /// it.
 #[async_trait]
 pub trait Applications: Send + Sync {
-    /// Stores a new application with its first key. `Creation::Existing` when `idem_key` was used
-    /// before; nothing is stored then. `Conflict` when the id or the token is taken: retry with new
-    /// random values.
+    /// Stores a new application with its first key. `Creation::Existing` or `Creation::Deleted`
+    /// when `idem_key` was used before; nothing is stored then. `Conflict` when the id or the token
+    /// is taken: retry with new random values.
     async fn create_application(&self, new: NewApplication) -> Result<Creation>;
     /// A live application with its exact count of chats. What it uses of its quota is as of the
     /// last fold.
@@ -29,8 +29,9 @@ pub trait Applications: Send + Sync {
     async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
-    /// Marks the application as deleted; `Upkeep` removes its contents later. False when it was
-    /// deleted before.
+    /// Marks the application as deleted; `Upkeep` removes its contents later. Its row stays for
+    /// good, without name and salt, so that it is never mistaken for an unknown application. False
+    /// when it was deleted before.
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool>;
     /// Adds a key. False when the application has `limit` keys already that are live when the new
     /// one is created, or was deleted.
@@ -81,6 +82,8 @@ pub enum Creation {
         token: Token,
         fingerprint: Fingerprint,
     },
+    /// An earlier request with the same idempotency key created an application that was deleted.
+    Deleted,
 }
 
 /// What is needed to authenticate a caller, and to enforce the quota.

@@ -70,6 +70,18 @@ pub(crate) async fn an_idempotency_key_creates_one_application(store: Store) {
     assert_eq!(store.records.find(second.token).await.expect("find"), None);
 }
 
+pub(crate) async fn the_idempotency_key_of_a_deleted_application_creates_no_other(store: Store) {
+    let key = format!("{:032x}", rand::random::<u128>());
+    let [first, second] = [(); 2].map(|()| NewApplication {
+        idem_key: Some((key.clone(), Fingerprint::of(&[b"same"]))),
+        ..new_application()
+    });
+    store.create(&first).await;
+    let tenant = model::testing::tenant(first.app);
+    assert!(retry(|| store.applications.delete_application(tenant, NOW)).await);
+    assert_eq!(store.create(&second).await, Creation::Deleted);
+}
+
 pub(crate) async fn an_idempotency_key_used_concurrently_creates_one_application(store: Store) {
     let key = format!("{:032x}", rand::random::<u128>());
     let fingerprint = Fingerprint::of(&[b"same"]);

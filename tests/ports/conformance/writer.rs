@@ -9,7 +9,7 @@ pub(crate) use transactions::*;
 
 use super::fixture::{
     NOW, Store, Tenant, content, create_chat, create_message, delete_chat, delete_message,
-    edit_message, edit_message_if, expect_live, number,
+    edit_message, edit_message_if, expect_live, new_application, number,
 };
 use model::command::{Command, CreateChat, CreateMessage, EditChat};
 use model::rows::CommandOutcome::{
@@ -341,4 +341,18 @@ pub(crate) async fn nothing_is_stored_for_a_deleted_application(store: Store) {
     assert_eq!(outcomes, [CommandOutcome::ApplicationDeleted; 3]);
     let stored = store.reader.message_by_uid(tenant.id, create.uid).await;
     assert_eq!(stored.expect("message_by_uid"), None);
+}
+
+pub(crate) async fn an_unknown_application_does_not_count_as_deleted(store: Store) {
+    let (known, new) = (Tenant::new(&store).await, new_application());
+    let chat = new.app.chat(number(1));
+    let commands = [
+        Command::CreateChat(create_chat(chat)),
+        Command::CreateMessage(create_message(chat.message(number(1)), "early")),
+        Command::CreateChat(create_chat(known.chat(1))),
+    ];
+    let unknown = CommandOutcome::UnknownApplication;
+    assert_eq!(store.execute(&commands).await, [unknown, unknown, New]);
+    store.create(&new).await;
+    assert_eq!(store.execute(&commands).await, [New, New, Same]);
 }

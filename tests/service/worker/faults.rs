@@ -2,14 +2,15 @@
 //! worker recovers without a restart.
 
 use crate::system::TIMEOUT;
-use crate::worker::system::{System, is_outcome_unknown};
-use adapters::Embedded;
+use crate::worker::system::{Chat, System, is_outcome_unknown};
+use adapters::{Embedded, database_file};
 use async_trait::async_trait;
 use futures::future::join_all;
 use model::error::{Error, Result};
 use model::rows::{ExistingRows, Keys, Plan};
-use model::{ChatKey, MessageKey, Number, Uid};
+use model::{AppId, ChatKey, IdempotencyKey, MessageKey, Name, Number, Uid};
 use ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
+use sqlx::{AnyConnection, Connection};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use testkit::eventually::eventually;
@@ -134,6 +135,37 @@ async fn a_panic_is_reported_at_once_and_the_worker_continues() {
     }
     assert_eq!(chat.count().await, 3);
     system.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_command_of_an_unknown_application_is_not_acknowledged() {
+    let dir = tempfile::tempdir().unwrap();
+    let system = System::start(dir.path()).await;
+    let unknown = model::testing::tenant(AppId::from_random(7));
+    let error = Chat::create(system.ops(), unknown).await.err().unwrap();
+    let expected = "internal error: the database does not contain its application";
+    assert_eq!(error.to_string(), expected);
+    system.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_application_keeps_a_row_without_its_name_and_salt() {
+    let dir = tempfile::tempdir().unwrap();
+    let system = System::start(dir.path()).await;
+    let name = Name::parse("a secret project").unwrap();
+    let key = IdempotencyKey::parse("once").unwrap();
+    let created = system.ops().create_application(name, Some(key)).await;
+    let token = created.unwrap().application.token;
+    let tenant = system.authenticate(token.as_str()).await;
+    system.ops().delete_application(tenant).await.unwrap();
+    system.stop().await;
+
+    let address = format!("sqlite://{}", database_file(dir.path()).display());
+    let mut database = AnyConnection::connect(&address).await.unwrap();
+    let sql = "SELECT name, idem_salt, idem_fingerprint FROM applications";
+    let rows: Vec<(String, Vec<u8>, Option<Vec<u8>>)> =
+        sqlx::query_as(sql).fetch_all(&mut database).await.unwrap();
+    assert_eq!(rows, [(String::new(), vec![0; 32], None)]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -78,7 +78,7 @@ fn table(letters: &[DeadLetter]) -> Result<String, std::fmt::Error> {
     let mut text = String::new();
     writeln!(
         text,
-        "{:<36}  {:<10}  {:<14}  {:>8}  error",
+        "{:<36}  {:<19}  {:<14}  {:>8}  error",
         "id", "reason", "command", "attempts"
     )?;
     for letter in letters {
@@ -91,7 +91,7 @@ fn table(letters: &[DeadLetter]) -> Result<String, std::fmt::Error> {
         let error = letter.error.as_deref().unwrap_or_default();
         writeln!(
             text,
-            "{id:<36}  {reason:<10}  {:<14}  {attempts:>8}  {error}",
+            "{id:<36}  {reason:<19}  {:<14}  {attempts:>8}  {error}",
             kind(letter)
         )?;
     }

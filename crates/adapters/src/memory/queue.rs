@@ -248,9 +248,10 @@ impl Settle for Reply {
         tracing::error!(reason = reason.as_str(), detail, "a command was refused");
         self.tell(Err(match reason {
             DeadLetterReason::Refused => Error::Refused(detail),
-            DeadLetterReason::Decode | DeadLetterReason::Failed | DeadLetterReason::Collision => {
-                Error::internal(detail)
-            }
+            DeadLetterReason::Decode
+            | DeadLetterReason::Failed
+            | DeadLetterReason::Collision
+            | DeadLetterReason::UnknownApplication => Error::internal(detail),
         }));
         Ok(())
     }

@@ -7,7 +7,7 @@ use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token, Usage,
+    AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, State, TenantId, Token, Usage,
 };
 use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
@@ -101,10 +101,12 @@ impl Applications for SqlStore {
     }
 
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
+        // The fingerprint is a hash of the name.
         let sql = format!(
-            "UPDATE applications SET state = {DELETED}, updated_at = ? WHERE app_id = ? AND state = {LIVE}"
+            "UPDATE applications SET state = {DELETED}, name = '', idem_salt = ?, idem_fingerprint = NULL, \
+             updated_at = ? WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_one(sql, (now, tenant)).await
+        self.update_one(sql, ([0_u8; 32], now, tenant)).await
     }
 
     async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool> {
@@ -180,11 +182,14 @@ impl SqlStore {
 async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
     if let Some((idem_key, _)) = &new.idem_key {
         let sql = format!(
-            "SELECT token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
+            "SELECT state, token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
             tx.dialect().lock
         );
         if let Some(row) = tx.fetch_optional(sql, &idem_key).await? {
             let mut row = ColumnReader::over(&row);
+            if row.state()? == State::Deleted {
+                return Ok(Creation::Deleted);
+            }
             let token = row.token()?;
             let fingerprint = row
                 .fingerprint()?

@@ -103,11 +103,12 @@ impl<'a> WorkingCopy<'a> {
     }
 
     fn apply_command(&mut self, command: &Command) -> CommandOutcome {
-        let is_live = command
-            .app()
-            .is_none_or(|app| self.before.apps.get(&app) == Some(&State::Live));
-        if !is_live {
-            return CommandOutcome::ApplicationDeleted;
+        if let Some(app) = command.app() {
+            match self.before.apps.get(&app) {
+                Some(State::Live) => {}
+                Some(State::Deleted) => return CommandOutcome::ApplicationDeleted,
+                None => return CommandOutcome::UnknownApplication,
+            }
         }
         if !self.precondition_holds(command) {
             return CommandOutcome::PreconditionFailed;
