@@ -66,6 +66,7 @@ services:
     <<: *worker
     command: [topology]
     depends_on:
+      migrate: {condition: service_completed_successfully}
       redis: {condition: service_healthy}
       rabbitmq: {condition: service_healthy}
       elasticsearch: {condition: service_healthy}

@@ -72,11 +72,13 @@ async fn run(settings: &Api) -> Result<()> {
     let limits = ServeLimits::from(&settings.serving);
     let api_server = tokio::spawn(process::serve(api, router, limits, stop.clone()));
 
-    stop.cancelled().await;
+    cluster.stopped(&stop).await;
     let shutdown = async {
         api_server.await.context("the API server panicked")?;
         cluster.close().await.context("cannot close connections")
     };
     let consequence = "all accepted commands are in the queue";
-    admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
+    let stopped = admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await;
+    cluster.identity().check_unchanged()?;
+    stopped
 }

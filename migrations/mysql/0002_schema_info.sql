@@ -14,3 +14,10 @@ INSERT INTO schema_info (version, readable_from) VALUES (2, 1);
 CREATE TABLE IF NOT EXISTS owner (
     name VARCHAR(320) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY
 ) ENGINE = InnoDB;
+
+-- One row, which the program that migrates adds: the random id of this system. Keys in Redis, indices and messages
+-- in RabbitMQ carry it.
+
+CREATE TABLE IF NOT EXISTS system_id (
+    id VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY
+) ENGINE = InnoDB;

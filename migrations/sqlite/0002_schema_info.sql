@@ -14,3 +14,9 @@ INSERT INTO schema_info (version, readable_from) VALUES (2, 1);
 CREATE TABLE owner (
     name TEXT NOT NULL PRIMARY KEY
 ) STRICT;
+
+-- The id of a system that shares servers with others. Empty here: a single process shares nothing.
+
+CREATE TABLE system_id (
+    id TEXT NOT NULL PRIMARY KEY
+) STRICT;

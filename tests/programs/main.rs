@@ -26,6 +26,7 @@ mod restore;
 mod skips;
 mod soak;
 mod standalone;
+mod systems;
 mod tenants;
 mod traces;
 mod under_load;

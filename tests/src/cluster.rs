@@ -165,7 +165,8 @@ impl Cluster {
             namespace,
             logs: Some(logs.expect("a directory for logs can be created")),
         };
-        tokio::join!(cluster.run(&["migrate"]), cluster.run(&["topology"]));
+        cluster.run(&["migrate"]).await;
+        cluster.run(&["topology"]).await;
         let listen = [("CHAT_LISTEN", "127.0.0.1:0")];
         let api_settings: Vec<_> = listen.iter().chain(api_settings).map(owned).collect();
         for (role, count) in [

@@ -2,9 +2,11 @@
 //! Elasticsearch.
 //!
 //! Opening does not wait for any server, so programs and servers may start in any order.
-//! `health_of_api` and `health_of_worker` report which servers respond.
+//! `health_of_api` and `health_of_worker` report which servers respond. The database is asked for
+//! the id of the system in the background, and the other servers are used only once it is known.
 
 use crate::elasticsearch::ElasticIndex;
+use crate::identity::Identity;
 use crate::memory::limiter::MemoryLimiter;
 use crate::rabbitmq::{RabbitQueue, RabbitSettings};
 use crate::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
@@ -16,11 +18,16 @@ use ports::{ApplicationRecords, Limiter, Numbers, Ports, Publisher, Search, Work
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// The time after which the publish of a request has certainly ended, counted from when the request
 /// took its number. Longer than RabbitMQ's deadline for a publish, which includes the wait for a
 /// slot.
 const MAX_PUBLISH_DURATION: Duration = Duration::from_secs(7);
+/// How often the id of the system is read until it is known, and afterwards.
+const FIRST_ID_INTERVAL: Duration = Duration::from_millis(250);
+const ID_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The settings of a process, apart from the addresses of the servers.
 #[derive(Clone, Copy, Debug)]
@@ -45,23 +52,28 @@ pub struct Cluster {
     pub queue: RabbitQueue,
     pub index: ElasticIndex,
     redis: Option<RedisServer>,
+    _reads_system_id: Arc<AbortOnDropHandle<()>>,
 }
 
 /// Must be called inside a tokio runtime. Fails only if an address or a setting is not valid.
 pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Cluster> {
     let store = open_mysql(&mysql_settings(servers, settings.connections))?;
+    let identity = store.identity();
     let queue = RabbitQueue::open(RabbitSettings {
         endpoint: servers.rabbitmq.clone(),
+        identity: identity.clone(),
         management: servers.rabbitmq_management.clone(),
         declares: settings.declares,
         max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
     })?;
-    let index = ElasticIndex::open(&servers.elasticsearch, &servers.key_prefix)?;
+    let index = ElasticIndex::open(&servers.elasticsearch, &servers.key_prefix)?
+        .of_system(identity.clone());
     let redis = servers
         .redis
         .as_ref()
         .map(|endpoint| RedisServer::open(endpoint, &servers.key_prefix))
-        .transpose()?;
+        .transpose()?
+        .map(|redis| redis.of_system(identity.clone()));
     let store_port = Arc::new(store.clone());
     let numbers: Arc<dyn Numbers> = match (servers.numbering, &redis) {
         (Numbering::Redis, Some(redis)) => Arc::new(RedisNumbers::new(
@@ -98,6 +110,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         search,
         notifier: queue_port,
     };
+    let reading = tokio::spawn(read_system_id(store.clone()));
     Ok(Cluster {
         ports,
         worker_ports,
@@ -106,7 +119,28 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         queue,
         index,
         redis,
+        _reads_system_id: Arc::new(AbortOnDropHandle::new(reading)),
     })
+}
+
+/// Reads the id again and again, because a database can be replaced while its connections stay
+/// open. Readiness reports the errors.
+async fn read_system_id(store: SqlStore) {
+    let mut has_warned = false;
+    loop {
+        let read = store.system_id().await;
+        let is_known = store.identity().get().is_ok();
+        if let (Err(error), false, false) = (read, is_known, has_warned) {
+            tracing::warn!(%error, "cannot read the id of this system; no other server is used until then");
+            has_warned = true;
+        }
+        let interval = if is_known {
+            ID_INTERVAL
+        } else {
+            FIRST_ID_INTERVAL
+        };
+        tokio::time::sleep(interval).await;
+    }
 }
 
 /// The database settings alone, for programs that migrate the schema.
@@ -142,7 +176,10 @@ impl Cluster {
         let mut probes = vec![
             Probe::new("mysql", servers, move || {
                 let store = store.clone();
-                async move { store.schema_ready().await }
+                async move {
+                    store.schema_ready().await?;
+                    store.system_id().await.map(drop)
+                }
             }),
             Probe::new("rabbitmq", servers, move || {
                 let queue = queue.clone();
@@ -160,6 +197,17 @@ impl Cluster {
             }));
         }
         Health::new(probes)
+    }
+
+    pub fn identity(&self) -> &Identity {
+        self.store.identity()
+    }
+
+    /// Waits until `stop` is cancelled. Cancels it if the database is replaced by that of another
+    /// system: `Identity::check_unchanged` then returns the error to end with.
+    pub async fn stopped(&self, stop: &CancellationToken) {
+        stop.run_until_cancelled(self.identity().changed()).await;
+        stop.cancel();
     }
 
     /// Waits until Redis knows which requests with an idempotency key were confirmed, and for

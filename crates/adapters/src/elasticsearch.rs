@@ -1,10 +1,10 @@
 //! `Search` on Elasticsearch 8 and 9, with core features only: no scripts, no plugins, no
 //! server-side copies.
 //!
-//! Programs use an alias, `<prefix>-messages`, so that the index behind it can be rebuilt while
-//! they run. Writes are versioned, so their order and repetition do not matter; a removed message
-//! leaves a tombstone. Responses are limited in time, and by pages and filters in size. A partial
-//! response is never treated as a complete one.
+//! Programs use an alias, `<prefix>-<system id>-messages`, so that the index behind it can be
+//! rebuilt while they run. Writes are versioned, so their order and repetition do not matter; a
+//! removed message leaves a tombstone. Responses are limited in time, and by pages and filters in
+//! size. A partial response is never treated as a complete one.
 //!
 //! `server` sets up the client, `schema` defines the documents, `bulk` writes, `find` searches,
 //! `compare` lists what the index contains, `alias` combines these four, and `indices` creates,
@@ -21,6 +21,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 
+use crate::identity::Identity;
 use alias::{Alias, WriteOutcome};
 use async_trait::async_trait;
 use indices::{IndexState, Indices};
@@ -31,7 +32,7 @@ use names::Names;
 use parking_lot::Mutex;
 use ports::{Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, Search, SearchRequest};
 use server::Server;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// How often a writer checks whether a new index is being built.
@@ -42,12 +43,16 @@ const CHECKS_UNTIL_KNOWN: u32 = 3;
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct ElasticIndex {
-    inner: Arc<Inner>,
+    server: Arc<Server>,
+    /// Without the id of the system.
+    names: Names,
+    identity: Option<Identity>,
+    /// Made when the names are known.
+    inner: Arc<OnceLock<Inner>>,
     check_interval: Duration,
 }
 
 struct Inner {
-    server: Arc<Server>,
     in_use: Alias,
     next: Alias,
     indices: Indices,
@@ -71,17 +76,23 @@ impl ElasticIndex {
             let fix = "use 1 to 40 lower case letters, digits, dashes and underscores, starting with a letter";
             Error::invalid("index prefix", InvalidValue::new(problem, fix))
         })?;
-        let server = Arc::new(Server::new(endpoint)?);
         Ok(Self {
-            inner: Arc::new(Inner {
-                in_use: Alias::new(server.clone(), names.in_use()),
-                next: Alias::new(server.clone(), names.next()),
-                indices: Indices::new(server.clone(), names),
-                server,
-                last_check: Mutex::new(None),
-            }),
+            server: Arc::new(Server::new(endpoint)?),
+            names,
+            identity: None,
+            inner: Arc::default(),
             check_interval: CHECK_INTERVAL,
         })
+    }
+
+    /// Adds the id of the system to the prefix. Nothing is sent until the id is known.
+    #[must_use]
+    pub fn of_system(self, identity: Identity) -> Self {
+        Self {
+            identity: Some(identity),
+            inner: Arc::default(),
+            ..self
+        }
     }
 
     /// Shortens the interval for tests. All writers of an index must use the same one.
@@ -95,7 +106,25 @@ impl ElasticIndex {
     /// Creates an empty index if there is none. Safe to repeat, and to call from several processes
     /// at once.
     pub async fn ensure(&self) -> Result<()> {
-        self.inner.indices.ensure().await
+        self.inner()?.indices.ensure().await
+    }
+
+    /// Deletes all indices of this system, also unused ones.
+    pub async fn delete_all(&self) -> Result<()> {
+        self.inner()?.indices.remove_all().await
+    }
+
+    fn inner(&self) -> Result<&Inner> {
+        let system = self.identity.as_ref().map(Identity::get).transpose()?;
+        Ok(self.inner.get_or_init(|| {
+            let names = system.map_or_else(|| self.names.clone(), |id| self.names.of_system(id));
+            Inner {
+                in_use: Alias::new(self.server.clone(), names.in_use()),
+                next: Alias::new(self.server.clone(), names.next()),
+                indices: Indices::new(self.server.clone(), names),
+                last_check: Mutex::new(None),
+            }
+        }))
     }
 }
 
@@ -161,8 +190,11 @@ impl Inner {
 #[async_trait]
 impl Search for ElasticIndex {
     async fn write(&self, writes: &[IndexWrite]) -> Result<Vec<Result<()>>> {
-        let next = self.inner.write_next(writes, self.check_interval).await?;
-        let in_use = self.inner.write_in_use(writes).await?;
+        let next = self
+            .inner()?
+            .write_next(writes, self.check_interval)
+            .await?;
+        let in_use = self.inner()?.write_in_use(writes).await?;
         Ok(match next {
             Some(next) => in_use
                 .into_iter()
@@ -174,32 +206,32 @@ impl Search for ElasticIndex {
     }
 
     async fn query(&self, request: &SearchRequest) -> Result<Hits> {
-        self.inner.in_use.query(request).await
+        self.inner()?.in_use.query(request).await
     }
 
     async fn version(&self, key: MessageKey, uid: Uid) -> Result<Option<u64>> {
-        self.inner.in_use.version(key, uid).await
+        self.inner()?.in_use.version(key, uid).await
     }
 
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>> {
-        self.inner.in_use.digests(after, limit).await
+        self.inner()?.in_use.digests(after, limit).await
     }
 
     async fn entries(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<IndexEntry>> {
-        self.inner.in_use.entries(chat, after, limit).await
+        self.inner()?.in_use.entries(chat, after, limit).await
     }
 
     /// `Unavailable` when the server does not respond, refuses, or has no index in use.
     async fn ready(&self) -> Result<()> {
-        self.inner.in_use.ready().await
+        self.inner()?.in_use.ready().await
     }
 }
 
 #[async_trait]
 impl Rebuild for ElasticIndex {
     async fn begin(&self) -> Result<NewIndex> {
-        let name = self.inner.indices.begin().await?;
-        let next = Alias::new(self.inner.server.clone(), self.inner.next.name().to_owned());
+        let name = self.inner()?.indices.begin().await?;
+        let next = Alias::new(self.server.clone(), self.inner()?.next.name().to_owned());
         Ok(NewIndex {
             name,
             search: Arc::new(next),
@@ -211,30 +243,30 @@ impl Rebuild for ElasticIndex {
     }
 
     async fn finish(&self, name: &str) -> Result<()> {
-        self.inner.indices.finish(name).await
+        self.inner()?.indices.finish(name).await
     }
 
     async fn give_up(&self) -> Result<()> {
-        self.inner.indices.give_up().await
+        self.inner()?.indices.give_up().await
     }
 
     async fn sweep(&self, now: Millis) -> Result<u32> {
-        self.inner.indices.sweep(now).await
+        self.inner()?.indices.sweep(now).await
     }
 
     async fn size(&self) -> Result<u64> {
-        self.inner.in_use.size().await
+        self.inner()?.in_use.size().await
     }
 
     async fn unfilled(&self) -> Result<Option<String>> {
-        self.inner.indices.unfilled().await
+        self.inner()?.indices.unfilled().await
     }
 
     async fn is_outdated(&self) -> Result<bool> {
-        self.inner.indices.is_outdated().await
+        self.inner()?.indices.is_outdated().await
     }
 
     async fn mark_filled(&self, name: &str) -> Result<()> {
-        self.inner.indices.mark_filled(name).await
+        self.inner()?.indices.mark_filled(name).await
     }
 }

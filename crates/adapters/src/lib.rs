@@ -10,6 +10,7 @@ pub mod elasticsearch;
 #[cfg(feature = "embedded")]
 mod embedded;
 mod http_client;
+pub mod identity;
 pub mod memory;
 #[cfg(feature = "cluster")]
 pub mod rabbitmq;

@@ -13,9 +13,11 @@ mod deliveries;
 mod management;
 mod message;
 mod notifications;
+mod owner;
 mod publish;
 mod received;
 mod stall_detector;
+mod take_over;
 mod topology;
 mod topology_check;
 
@@ -23,6 +25,7 @@ pub use dead_letters::{DeadLetter, DeadLetterFilter};
 pub use management::Depth;
 
 use crate::batcher::Batcher;
+use crate::identity::Identity;
 use async_trait::async_trait;
 use connection::{Broker, Link};
 use deliveries::Commands;
@@ -51,6 +54,9 @@ const CONNECTION_WAIT: Duration = Duration::from_secs(10);
 pub struct RabbitSettings {
     /// `amqps://user:password@host:port/vhost`.
     pub endpoint: Endpoint,
+    /// The system that this program belongs to. It connects once the id is known, and uses only a
+    /// virtual host of this system.
+    pub identity: Identity,
     /// `https://user:password@host:port` of the management API. Without it the program cannot find
     /// out whether the queues are idle, and numbers that were never stored stay unexplained.
     pub management: Option<Endpoint>,
@@ -96,7 +102,7 @@ impl RabbitQueue {
     /// runtime. Fails only for settings that cannot work. The connections are closed when the last
     /// clone, consumer and delivery are dropped.
     pub fn open(settings: RabbitSettings) -> Result<Self> {
-        let broker = Broker::new(&settings.endpoint)?;
+        let broker = Broker::new(&settings.endpoint, settings.identity)?;
         let management = settings.management.as_ref();
         let management = management.map(|endpoint| Management::new(endpoint, broker.vhost()));
         let stop = CancellationToken::new();
@@ -154,7 +160,10 @@ impl RabbitQueue {
     }
 
     async fn connection(&self) -> Result<Arc<lapin::Connection>> {
-        let mut link = self.inner.publishing.clone();
+        self.connection_of(self.inner.publishing.clone()).await
+    }
+
+    async fn connection_of(&self, mut link: Link) -> Result<Arc<lapin::Connection>> {
         if let Ok(connection) = timeout(CONNECTION_WAIT, link.wait_for_connection()).await {
             return Ok(connection);
         }

@@ -15,6 +15,7 @@ pub use applications::CachedApplications;
 pub use limiter::RedisLimiter;
 pub use numbers::RedisNumbers;
 
+use crate::identity::Identity;
 use connection::Connection;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
@@ -29,6 +30,7 @@ use std::sync::{Arc, LazyLock};
 pub struct RedisServer {
     connection: Arc<Connection>,
     prefix: Arc<str>,
+    identity: Option<Identity>,
     permissions_checked: Arc<AtomicBool>,
 }
 
@@ -53,7 +55,24 @@ impl RedisServer {
         Ok(Self {
             connection: Arc::new(Connection::new(endpoint)?),
             prefix: prefix.into(),
+            identity: None,
             permissions_checked: Arc::default(),
+        })
+    }
+
+    /// Adds the id of the system to the prefix. Nothing is sent until the id is known.
+    #[must_use]
+    pub fn of_system(self, identity: Identity) -> Self {
+        let identity = Some(identity);
+        Self { identity, ..self }
+    }
+
+    /// What all keys start with, including the last colon. The functions that name keys leave it
+    /// out.
+    fn key_prefix(&self) -> Result<String> {
+        Ok(match &self.identity {
+            Some(identity) => format!("{}:{}:", self.prefix, identity.get()?),
+            None => format!("{}:", self.prefix),
         })
     }
 
@@ -64,6 +83,7 @@ impl RedisServer {
             "it evicts keys when its memory is full; set its maxmemory-policy to noeviction";
         const NO_RUN_ID: &str = "scripts cannot read its run_id with INFO; allow this account to run INFO, or set \
                                  CHAT_NUMBERING=mysql";
+        self.key_prefix()?;
         let mut info = ::redis::cmd("INFO");
         let memory: String = self.connection.read(info.arg("memory")).await?;
         let policy = memory
@@ -103,21 +123,21 @@ impl RedisServer {
     /// The key of the current number block of `scope`. The same record also contains whether the
     /// chat exists.
     fn sequence_key(&self, scope: Scope) -> String {
-        format!("{}:seq:{{{}}}", self.prefix, tag(scope))
+        format!("seq:{{{}}}", tag(scope))
     }
 
     fn claim_key(&self, scope: Scope, uid: Uid) -> String {
-        format!("{}:claim:{{{}}}:{uid}", self.prefix, tag(scope))
+        format!("claim:{{{}}}:{uid}", tag(scope))
     }
 
     /// The buckets of one `key` are in one slot of a cluster.
     fn bucket_key(&self, key: &str, name: &str) -> String {
-        format!("{}:limit:{{{key}}}:{name}", self.prefix)
+        format!("limit:{{{key}}}:{name}")
     }
 
     /// `name` identifies an application. It is not the token, which can be a secret.
     fn application_key(&self, name: &str) -> String {
-        format!("{}:application:{name}", self.prefix)
+        format!("application:{name}")
     }
 }
 

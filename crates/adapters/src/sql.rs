@@ -40,7 +40,8 @@ mod writer;
 
 #[cfg(feature = "cluster")]
 pub use mysql::{
-    DatabaseOwner, Migrated, MysqlSettings, after_restore, migrate, migrate_for, open_mysql,
+    DatabaseOwner, Migrated, MysqlSettings, SeparatedCopy, after_restore, migrate, migrate_for,
+    open_mysql,
 };
 pub use numbers::SqlNumbers;
 pub use restore::RaisedSequences;
@@ -48,6 +49,7 @@ pub use restore::RaisedSequences;
 pub use sqlite::{backup, open_sqlite};
 
 use crate::batcher::Batcher;
+use crate::identity::Identity;
 use bind::Bind;
 use dialect::Dialect;
 use model::error::{Error, Result};
@@ -78,6 +80,8 @@ struct Backend {
     /// without a server.
     probe: Option<Batcher<(), Result<()>>>,
     statement_timeout: Duration,
+    /// Stays unknown for a database in this process.
+    identity: Identity,
 }
 
 impl Backend {

@@ -168,6 +168,10 @@ pub const CHECK_ADDRESS: &str = "check that the server runs and that the address
 pub const RUN_MIGRATE: &str = "run chat-worker migrate";
 /// The end of the error if the server has no database with this name.
 pub const CHECK_DATABASE: &str = "check the name of the database in the address";
+/// Part of the error if the virtual host belongs to another system.
+pub const USE_OWN_VIRTUAL_HOST: &str = "give each system its own virtual host";
+/// The command that takes over a virtual host. The id of its owner follows.
+pub const TAKE_OVER: &str = "chat-worker topology --take-over-from";
 
 /// Joins the values of `URL_PARTS` to a URL without a scheme:
 /// `//username:password@host:port/database`. `None` without a host.

@@ -16,6 +16,7 @@ mod objects;
 pub mod rates;
 pub mod rows;
 pub mod search;
+mod system_id;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod text;
@@ -36,5 +37,6 @@ pub use objects::{
     Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
     Page, Quota, State, Usage, text_bytes,
 };
+pub use system_id::SystemId;
 pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};
 pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};

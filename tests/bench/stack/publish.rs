@@ -1,7 +1,9 @@
 //! Publishes commands to the chat's queues, without the API.
 
 use super::system::System;
+use adapters::identity::Identity;
 use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
+use adapters::sql::{MysqlSettings, open_mysql};
 use anyhow::{Context, Result};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::command::{Command, Envelope, Origin, VERSION};
@@ -21,7 +23,15 @@ pub(crate) struct CommandPublisher {
 impl CommandPublisher {
     /// Returns once the queue is connected.
     pub(crate) async fn connect(system: &System) -> Result<Self> {
+        let store = open_mysql(&MysqlSettings {
+            endpoint: plaintext(system.setting("CHAT_MYSQL_URL")?),
+            ca_file: None,
+            connections: 1,
+        })?;
+        let identity = Identity::known(store.system_id().await?);
+        store.close().await;
         let queue = RabbitQueue::open(RabbitSettings {
+            identity,
             endpoint: plaintext(system.setting("CHAT_RABBITMQ_URL")?),
             management: None,
             declares: false,

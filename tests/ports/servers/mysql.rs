@@ -33,4 +33,5 @@ mod pool;
 mod private_server;
 mod promises;
 mod restore;
+mod system_id;
 mod tls;

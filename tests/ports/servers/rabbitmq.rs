@@ -8,6 +8,7 @@ mod commands;
 mod connect;
 mod faults;
 mod notifications;
+mod owner;
 mod poison;
 mod topology;
 mod virtual_host;

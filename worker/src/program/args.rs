@@ -2,6 +2,7 @@
 
 use clap::builder::TypedValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use model::SystemId;
 use model::command::Queue;
 use process::settings::Worker;
 use std::time::Duration;
@@ -30,7 +31,7 @@ pub(crate) enum Command {
     #[command(after_help = "Exit code 3: the schema is newer than this program.")]
     Migrate(MigrateArguments),
     /// Declare exchanges and queues, create an empty search index.
-    Topology,
+    Topology(TopologyArguments),
     /// Fold counts, purge deleted data and explain gaps, until nothing is left to do.
     Reconcile(ReconcileArguments),
     /// Recount everything, and compare the search index with the database; exit code 1 if anything
@@ -82,6 +83,16 @@ pub(crate) struct MigrateArguments {
     /// Take over the database of another owner.
     #[arg(long, requires = "owner")]
     pub(crate) adopt: bool,
+    /// Only for a copy of a database: make it a system of its own, and disable its webhooks.
+    #[arg(long, conflicts_with = "after_restore")]
+    pub(crate) new_system_id: bool,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct TopologyArguments {
+    /// Take over the virtual host of this system, whose database is lost for good.
+    #[arg(long, value_name = "SYSTEM_ID")]
+    pub(crate) take_over_from: Option<SystemId>,
 }
 
 #[derive(Args, Debug)]

@@ -36,7 +36,7 @@ pub(crate) async fn run(cluster: &Cluster, command: DeadLetterCommand) -> Result
             let sent = queue.redrive(&filter(&selection)).await?;
             if let (0, Some(id)) = (sent, selection.id) {
                 bail!(
-                    "dead letter {id} does not exist or is not a readable command; `chat-worker dlq ls` lists all, \
+                    "dead letter {id} does not exist or is not a readable command of this system; `chat-worker dlq ls` lists all, \
                      `dlq drop` removes one"
                 );
             }

@@ -35,19 +35,31 @@ fn main() -> ExitCode {
         process::block_on(async {
             match command {
                 Command::Run { role } => run::run(&settings, &servers, role).await,
-                Command::Topology => run::topology(&cluster(&servers)?).await,
+                Command::Topology(arguments) => {
+                    run::topology(&identified(&servers).await?, arguments).await
+                }
                 Command::Migrate(arguments) => migrate::migrate(&servers, arguments).await,
                 Command::Reconcile(arguments) => {
                     reconcile::reconcile(&cluster(&servers)?, arguments).await
                 }
-                Command::Audit(arguments) => audit::audit(&cluster(&servers)?, arguments).await,
-                Command::Reindex => reindex::reindex(&cluster(&servers)?).await,
+                Command::Audit(arguments) => {
+                    audit::audit(&identified(&servers).await?, arguments).await
+                }
+                Command::Reindex => reindex::reindex(&identified(&servers).await?).await,
                 Command::DeadLetters(command) => {
-                    dead_letters::run(&cluster(&servers)?, command).await
+                    dead_letters::run(&identified(&servers).await?, command).await
                 }
             }
         })
     })
+}
+
+/// For commands that end by themselves: they fail if the database does not tell the id of the
+/// system.
+async fn identified(servers: &Servers) -> model::error::Result<Cluster> {
+    let cluster = cluster(servers)?;
+    cluster.store.system_id().await?;
+    Ok(cluster)
 }
 
 fn cluster(servers: &Servers) -> model::error::Result<Cluster> {

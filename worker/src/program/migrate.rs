@@ -3,7 +3,7 @@
 
 use crate::args::MigrateArguments;
 use adapters::mysql_settings;
-use adapters::sql::{self, DatabaseOwner, RaisedSequences};
+use adapters::sql::{self, DatabaseOwner, RaisedSequences, SeparatedCopy};
 use anyhow::Result;
 use model::endpoint::Servers;
 use ports::retry::retry;
@@ -23,6 +23,16 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
             migrated.before, migrated.after
         )
     };
+    if arguments.new_system_id {
+        let SeparatedCopy {
+            previous,
+            id,
+            disabled_webhooks,
+        } = sql::open_mysql(&mysql)?.separate_copy().await?;
+        text.push_str(&format!(
+            "The database now has the system id {id} instead of {previous}. {disabled_webhooks} webhooks were disabled.\n"
+        ));
+    }
     if arguments.after_restore {
         let RaisedSequences { scopes, by } = sql::after_restore(&mysql).await?;
         text.push_str(&format!(

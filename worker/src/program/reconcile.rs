@@ -17,6 +17,7 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
             () = stop.cancelled() => return Ok(()),
             result = pass(cluster) => result,
         };
+        cluster.identity().check_unchanged()?;
         match (&result, arguments.every) {
             (Ok(text), _) => process::print(text)?,
             (Err(error), Some(_)) => {
@@ -38,6 +39,7 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
 
 /// Runs one pass, and returns a one-line summary.
 async fn pass(cluster: &Cluster) -> Result<String> {
+    cluster.store.system_id().await?;
     let ports = &cluster.worker_ports;
     let folded = counts::fold(&*ports.store).await?;
     // Folding needs only the database. Purging also publishes commands that remove rows from the

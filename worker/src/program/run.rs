@@ -1,7 +1,7 @@
 //! `chat-worker run`: consumes the queues of a role, or sends webhooks, until a stop signal. Also
 //! contains `chat-worker topology`.
 
-use crate::args::Role;
+use crate::args::{Role, TopologyArguments};
 use adapters::Cluster;
 use adapters::webhook_client::HttpWebhookClient;
 use anyhow::{Context, Result};
@@ -46,7 +46,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     });
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());
 
-    stop.cancelled().await;
+    cluster.stopped(&stop).await;
     let shutdown = async {
         consumers
             .stop()
@@ -65,12 +65,21 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
         cluster.close().await.context("cannot close connections")
     };
     let consequence = "unfinished commands will be redelivered";
-    admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await
+    let stopped = admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await;
+    cluster.identity().check_unchanged()?;
+    stopped
 }
 
 /// Creates the search index whenever it is missing, and fills it from the database. Replaces one
 /// that was built by older rules, and removes unused ones.
 async fn maintain_index(cluster: Cluster, stop: CancellationToken) {
+    if stop
+        .run_until_cancelled(cluster.identity().wait())
+        .await
+        .is_none()
+    {
+        return;
+    }
     loop {
         if let Err(error) = ensure_index(&cluster, &stop).await {
             tracing::warn!(%error, "cannot create or fill the search index; it will be retried");
@@ -124,7 +133,14 @@ async fn update_index(cluster: &Cluster) -> Result<()> {
 }
 
 /// Declares exchanges and queues, and creates the search index if it is missing.
-pub(crate) async fn topology(cluster: &Cluster) -> Result<()> {
+pub(crate) async fn topology(cluster: &Cluster, arguments: TopologyArguments) -> Result<()> {
+    if let Some(previous) = arguments.take_over_from
+        && cluster.queue.take_over_from(previous).await?
+    {
+        process::print(&format!(
+            "The virtual host now belongs to this system. Commands of {previous} in its queues become dead letters.\n"
+        ))?;
+    }
     cluster.queue.declare().await?;
     retry(|| cluster.index.ensure()).await?;
     process::print("Exchanges, queues and the search index exist.\n")

@@ -126,6 +126,14 @@ impl Indices {
         }
     }
 
+    /// See `ElasticIndex::delete_all`.
+    pub(super) async fn remove_all(&self) -> Result<()> {
+        for generation in self.list_indices().await?.into_keys() {
+            self.remove(generation).await?;
+        }
+        Ok(())
+    }
+
     /// See `Rebuild::sweep`.
     pub(super) async fn sweep(&self, now: Millis) -> Result<u32> {
         let mut removed = 0;

@@ -1,8 +1,10 @@
 //! The names of indices and aliases.
 
+use model::SystemId;
+
 #[derive(Clone)]
 pub(super) struct Names {
-    base: String,
+    prefix: String,
 }
 
 impl Names {
@@ -14,29 +16,35 @@ impl Names {
             && prefix.starts_with(|c: char| c.is_ascii_lowercase())
             && prefix.chars().all(allowed);
         valid.then(|| Self {
-            base: format!("{prefix}-messages"),
+            prefix: prefix.to_owned(),
         })
     }
 
+    pub(super) fn of_system(&self, id: SystemId) -> Self {
+        Self {
+            prefix: format!("{}-{id}", self.prefix),
+        }
+    }
+
     pub(super) fn in_use(&self) -> String {
-        self.base.clone()
+        format!("{}-messages", self.prefix)
     }
 
     pub(super) fn next(&self) -> String {
-        format!("{}-next", self.base)
+        format!("{}-next", self.in_use())
     }
 
     pub(super) fn index(&self, generation: u64) -> String {
-        format!("{}-v{generation}", self.base)
+        format!("{}-v{generation}", self.in_use())
     }
 
     pub(super) fn all(&self) -> String {
-        format!("{}-v*", self.base)
+        format!("{}-v*", self.in_use())
     }
 
     pub(super) fn generation(&self, index: &str) -> Option<u64> {
         index
-            .strip_prefix(&self.base)?
+            .strip_prefix(&self.in_use())?
             .strip_prefix("-v")?
             .parse()
             .ok()

@@ -4,14 +4,18 @@
 //! publishes and deliveries are void by then, does nothing about a channel that the broker closes,
 //! and gives up after some attempts. Here a lost connection is dropped with all its channels, and
 //! its users start again on the next one, so there is a single way to recover from every failure.
+//!
+//! Only a connection to a virtual host of this system is handed out (`owner`).
 
+use super::owner::{self, Owner};
+use crate::identity::{Identity, NOT_KNOWN_YET};
 use futures::StreamExt;
 use lapin::tcp::{RustlsConnector, RustlsConnectorConfig};
 use lapin::uri::AMQPUri;
 use lapin::{AsyncTcpStream, Connection, ConnectionProperties, Event};
-use model::InvalidValue;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
+use model::{InvalidValue, SystemId};
 use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -33,6 +37,7 @@ const HEARTBEAT_S: u16 = 5;
 /// How often the status of the connection is checked, in case lapin reports no event when it is
 /// lost.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const NOT_CONNECTED_YET: &str = "not connected yet";
 
 /// Where and how to connect.
 #[derive(Clone)]
@@ -40,10 +45,11 @@ pub(super) struct Broker {
     uri: AMQPUri,
     pub(super) address: Arc<str>,
     tls: Option<RustlsConnector>,
+    pub(super) identity: Identity,
 }
 
 impl Broker {
-    pub(super) fn new(endpoint: &Endpoint) -> Result<Self> {
+    pub(super) fn new(endpoint: &Endpoint, identity: Identity) -> Result<Self> {
         let address = endpoint.address();
         let invalid = |problem| Error::invalid("CHAT_RABBITMQ_URL", problem);
         let uses_tls = endpoint.uses_tls("amqps").map_err(invalid)?;
@@ -68,7 +74,12 @@ impl Broker {
             None
         };
         let address = address.into();
-        Ok(Self { uri, address, tls })
+        Ok(Self {
+            uri,
+            address,
+            tls,
+            identity,
+        })
     }
 
     /// The name of the virtual host, without percent-encoding.
@@ -76,7 +87,25 @@ impl Broker {
         &self.uri.vhost
     }
 
-    async fn connect(&self, name: &str) -> Result<(Connection, Socket), String> {
+    /// Connects, unless the virtual host belongs to another system.
+    async fn connect_as(
+        &self,
+        system: SystemId,
+        name: &str,
+    ) -> Result<(Connection, Socket), String> {
+        let (connection, socket) = self.connect(name).await?;
+        let why = match timeout(CONNECT_TIMEOUT, owner::claim(&connection, system)).await {
+            Ok(Ok(Owner::This)) => return Ok((connection, socket)),
+            Ok(Ok(Owner::Other(other))) => owner::belongs_to(other, system),
+            Ok(Err(error)) => describe(&error),
+            Err(_) => format!("no answer within {CONNECT_TIMEOUT:?}"),
+        };
+        let _ = timeout(CHECK_INTERVAL, connection.close(200, "bye".into())).await;
+        socket.shut();
+        Err(why)
+    }
+
+    pub(super) async fn connect(&self, name: &str) -> Result<(Connection, Socket), String> {
         let socket = Socket::default();
         let runtime = lapin::runtime::default_runtime().map_err(|error| describe(&error))?;
         let (tls, opened, reactor) = (self.tls.clone(), socket.clone(), runtime.clone());
@@ -130,7 +159,7 @@ fn connector(endpoint: &Endpoint) -> std::io::Result<RustlsConnector> {
 /// timeout; shutting the socket down ends that thread, even if the broker is suspended and sends
 /// nothing.
 #[derive(Clone, Default)]
-struct Socket(Arc<Mutex<Option<TcpStream>>>);
+pub(super) struct Socket(Arc<Mutex<Option<TcpStream>>>);
 
 impl Socket {
     fn set(&self, stream: &tokio::net::TcpStream) -> std::io::Result<()> {
@@ -139,7 +168,7 @@ impl Socket {
         Ok(())
     }
 
-    fn shut(&self) {
+    pub(super) fn shut(&self) {
         if let Some(stream) = self.0.lock().take() {
             // This fails if the broker has closed the connection already.
             let _ = stream.shutdown(Shutdown::Both);
@@ -158,15 +187,22 @@ pub(super) enum State {
 #[derive(Clone)]
 pub(super) struct Link {
     state: watch::Receiver<State>,
+    /// Known whenever there is a connection.
+    pub(super) identity: Identity,
     pub(super) address: Arc<str>,
 }
 
 impl Link {
     pub(super) fn supervise(broker: Broker, name: &'static str, stop: CancellationToken) -> Self {
-        let address = broker.address.clone();
-        let (sender, state) = watch::channel(State::Down("not connected yet".into()));
+        let (address, identity) = (broker.address.clone(), broker.identity.clone());
+        let why = identity.get().map_or(NOT_KNOWN_YET, |_| NOT_CONNECTED_YET);
+        let (sender, state) = watch::channel(State::Down(why.into()));
         tokio::spawn(supervise(broker, name, sender, stop));
-        Self { state, address }
+        Self {
+            state,
+            identity,
+            address,
+        }
     }
 
     /// The connection, or why there is none.
@@ -204,11 +240,15 @@ async fn supervise(
     stop: CancellationToken,
 ) {
     let address = broker.address.clone();
+    let Some(system) = stop.run_until_cancelled(broker.identity.wait()).await else {
+        return;
+    };
+    state.send_replace(State::Down(NOT_CONNECTED_YET.into()));
     let mut pause = FIRST_PAUSE;
     let mut reported: Option<String> = None;
     loop {
         let connected = tokio::select! {
-            connected = broker.connect(name) => connected,
+            connected = broker.connect_as(system, name) => connected,
             () = stop.cancelled() => return,
         };
         match connected {
@@ -219,6 +259,7 @@ async fn supervise(
                 state.send_replace(State::Up(connection.clone()));
                 let why = tokio::select! {
                     why = lost(&connection, &address) => why,
+                    why = owner::taken_over(&connection, system) => why,
                     () = stop.cancelled() => {
                         let _ = timeout(CHECK_INTERVAL, connection.close(200, "bye".into())).await;
                         socket.shut();
@@ -289,10 +330,8 @@ mod tests {
             ca_pem: Some(b"nothing of the kind".to_vec()),
             plaintext,
         };
-        Broker::new(&Endpoint {
-            url: url.to_owned().into(),
-            trust,
-        })
+        let url = url.to_owned().into();
+        Broker::new(&Endpoint { url, trust }, Identity::default())
     }
 
     #[test]

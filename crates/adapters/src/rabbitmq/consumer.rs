@@ -5,12 +5,14 @@ use super::Inner;
 use super::connection::describe;
 use super::dead_letter_headers;
 use super::message::{self, Outgoing};
+use super::owner;
 use super::received::{Acknowledger, ReceivedCommand, ReceivedMessage};
 use super::topology::{SUSPECT, SUSPECT_LIMIT, UNROUTED};
 use futures::StreamExt;
 use lapin::options::{BasicCancelOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::FieldTable;
 use lapin::{Channel, Consumer as Stream};
+use model::SystemId;
 use model::command::{DecodeError, Queue};
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,13 +135,14 @@ impl Consumer {
 
     /// Returns `Ok` after it was cancelled, otherwise the reason why consuming ended.
     async fn consume(&self, mut stream: Stream, channel: &Channel) -> Result<(), String> {
+        let system = self.inner.broker.identity.wait().await;
         loop {
             let delivery = tokio::select! {
                 delivery = stream.next() => delivery,
                 () = self.cancel.cancelled() => break,
             };
             match delivery {
-                Some(Ok(delivery)) => self.receive(delivery, channel),
+                Some(Ok(delivery)) => self.receive(delivery, channel, system),
                 Some(Err(error)) => return Err(describe(&error)),
                 None => return Err("the queue was deleted, or its node left".to_owned()),
             }
@@ -148,13 +151,13 @@ impl Consumer {
         let cancelled = channel.basic_cancel(stream.tag(), BasicCancelOptions::default());
         if let Ok(Ok(())) = timeout(CANCEL_TIMEOUT, cancelled).await {
             while let Some(Ok(delivery)) = stream.next().await {
-                self.receive(delivery, channel);
+                self.receive(delivery, channel, system);
             }
         }
         Ok(())
     }
 
-    fn receive(&self, delivery: lapin::message::Delivery, channel: &Channel) {
+    fn receive(&self, delivery: lapin::message::Delivery, channel: &Channel, system: SystemId) {
         let (properties, body) = (&delivery.properties, &delivery.data);
         let commands = message::commands(body);
         let count = message::delivery_count(properties);
@@ -177,6 +180,10 @@ impl Consumer {
             count,
             acknowledger,
         ));
+        if let Some(other) = owner::other_system(properties, system) {
+            let letters = letters_of_other_system(&message, commands, &other);
+            return self.replace(message, letters);
+        }
         let queue = || message::first_command(body).map(|envelope| envelope.command.queue());
         match action(self.queue, count, commands.len(), queue) {
             Action::Process => {
@@ -232,6 +239,22 @@ impl Consumer {
             message.settle_all();
         });
     }
+}
+
+/// A dead letter for each command. They keep the id, so only that system can redrive them.
+fn letters_of_other_system(
+    message: &ReceivedMessage,
+    commands: Vec<Vec<u8>>,
+    other: &str,
+) -> Vec<Outgoing> {
+    let error = format!("it was accepted by the system {other}");
+    let headers = message.dead_letter_headers("other_system", error);
+    let letter = |command| {
+        let mut letter = dead_letter_headers::dead_letter(command, &headers);
+        letter.properties = owner::with_system(letter.properties, other);
+        letter
+    };
+    commands.into_iter().map(letter).collect()
 }
 
 #[cfg(test)]

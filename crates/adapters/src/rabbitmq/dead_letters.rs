@@ -6,6 +6,7 @@
 
 use super::dead_letter_headers::{self, DeadLetterHeaders};
 use super::message::{Outgoing, first_command};
+use super::owner;
 use super::topology::{COMMANDS, DEAD};
 use super::{CONNECTION_WAIT, RabbitQueue};
 use lapin::message::BasicGetMessage;
@@ -81,7 +82,8 @@ impl RabbitQueue {
 
     /// Publishes dead letters to the queue of their command again, and returns how many. They keep
     /// their uid, so a worker notices if the command took effect before. Each is removed only after
-    /// its publish was confirmed. Dead letters that cannot be decoded stay.
+    /// its publish was confirmed. Dead letters that cannot be decoded stay, and so do those of
+    /// another system.
     pub async fn redrive(&self, filter: &DeadLetterFilter) -> Result<u32> {
         self.decide(filter, true).await
     }
@@ -93,6 +95,7 @@ impl RabbitQueue {
 
     async fn decide(&self, filter: &DeadLetterFilter, redrive: bool) -> Result<u32> {
         let channel = self.dead_channel().await?;
+        let system = self.inner.broker.identity.get()?;
         let mut decided = 0;
         // Only letters that were there at the start: those that fail again would be redriven
         // without end.
@@ -106,6 +109,9 @@ impl RabbitQueue {
                 continue;
             }
             if redrive {
+                if owner::other_system(&message.properties, system).is_some() {
+                    continue;
+                }
                 let Ok(envelope) = first_command(body) else {
                     continue;
                 };
@@ -132,11 +138,10 @@ impl RabbitQueue {
     }
 
     async fn dead_channel(&self) -> Result<Channel> {
-        let mut link = self.inner.consuming();
-        let opening = async { link.wait_for_connection().await.create_channel().await };
-        match timeout(CONNECTION_WAIT, opening).await {
+        let connection = self.connection_of(self.inner.consuming()).await?;
+        match timeout(CONNECTION_WAIT, connection.create_channel()).await {
             Ok(channel) => channel.map_err(|error| self.failed(&error)),
-            Err(_) => Err(self.inner.unavailable("no connection".into())),
+            Err(_) => Err(self.inner.unavailable("no answer".into())),
         }
     }
 

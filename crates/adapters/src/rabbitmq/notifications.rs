@@ -5,6 +5,7 @@
 
 use super::RabbitQueue;
 use super::connection::{Link, describe};
+use super::owner;
 use crate::memory::notifier::MemoryNotifier;
 use async_trait::async_trait;
 use futures::StreamExt;
@@ -14,6 +15,7 @@ use lapin::options::{
 };
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ExchangeKind};
+use model::SystemId;
 use ports::{ChangeNotifier, Notification};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -63,16 +65,22 @@ impl ChangeNotifier for RabbitQueue {
 async fn publish(mut link: Link, outgoing: Arc<MemoryNotifier>) {
     loop {
         let connection = link.wait_for_connection().await;
-        if let Err(error) = publish_on(&connection, &outgoing).await {
+        let system = link.identity.wait().await;
+        if let Err(error) = publish_on(&connection, system, &outgoing).await {
             tracing::debug!(error = describe(&error), "notifying was interrupted");
         }
         sleep(RETRY_PAUSE).await;
     }
 }
 
-async fn publish_on(connection: &Connection, outgoing: &MemoryNotifier) -> lapin::Result<()> {
+async fn publish_on(
+    connection: &Connection,
+    system: SystemId,
+    outgoing: &MemoryNotifier,
+) -> lapin::Result<()> {
     let channel = connection.create_channel().await?;
     declare(&channel).await?;
+    let properties = owner::with_system(BasicProperties::default(), &system.to_string());
     loop {
         let notification = outgoing.notified().await;
         if connection.status().blocked() {
@@ -86,7 +94,7 @@ async fn publish_on(connection: &Connection, outgoing: &MemoryNotifier) -> lapin
                 "".into(),
                 BasicPublishOptions::default(),
                 &body,
-                BasicProperties::default(),
+                properties.clone(),
             )
             .await?;
         confirm.await?;
@@ -97,7 +105,8 @@ async fn consume(mut link: Link, incoming: Arc<MemoryNotifier>) {
     let mut reported = String::new();
     loop {
         let connection = link.wait_for_connection().await;
-        let error = match consume_on(&connection, &incoming).await {
+        let system = link.identity.wait().await;
+        let error = match consume_on(&connection, system, &incoming).await {
             Ok(()) => "the queue was deleted".to_owned(),
             Err(error) => describe(&error),
         };
@@ -113,7 +122,11 @@ async fn consume(mut link: Link, incoming: Arc<MemoryNotifier>) {
     }
 }
 
-async fn consume_on(connection: &Connection, incoming: &MemoryNotifier) -> lapin::Result<()> {
+async fn consume_on(
+    connection: &Connection,
+    system: SystemId,
+    incoming: &MemoryNotifier,
+) -> lapin::Result<()> {
     let channel = connection.create_channel().await?;
     let options = QueueDeclareOptions {
         exclusive: true,
@@ -139,10 +152,12 @@ async fn consume_on(connection: &Connection, incoming: &MemoryNotifier) -> lapin
     loop {
         tokio::select! {
             notification = notifications.next() => match notification {
-                // One that this version does not understand is lost.
-                Some(notification) => {
-                    let notification = serde_json::from_slice(&notification?.data);
-                    incoming.notify(notification.unwrap_or_default());
+                Some(message) => {
+                    let message = message?;
+                    if owner::other_system(&message.properties, system).is_none() {
+                        // One that this version does not understand is lost.
+                        incoming.notify(serde_json::from_slice(&message.data).unwrap_or_default());
+                    }
                 }
                 None => return Ok(()),
             },

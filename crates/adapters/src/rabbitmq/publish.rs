@@ -5,6 +5,7 @@
 
 use super::connection::{Link, describe};
 use super::message::Outgoing;
+use super::owner;
 use super::stall_detector::StallDetector;
 use super::topology::{COMMANDS, TopologyProblem};
 use super::topology_check::{TopologyCheck, TopologyState};
@@ -182,7 +183,7 @@ impl Channels {
             .then(|| format!("{address} does not confirm publishes"))
     }
 
-    pub(super) async fn publish(&self, message: Outgoing) -> PublishOutcome {
+    pub(super) async fn publish(&self, mut message: Outgoing) -> PublishOutcome {
         let not_sent = |why: String| PublishOutcome::NotSent(why.into());
         if let Some(obstacle) = self.obstacle() {
             return not_sent(obstacle);
@@ -192,6 +193,8 @@ impl Channels {
             Ok(Err(error)) => return not_sent(describe(&error)),
             Err(_) => return not_sent("no channel could be opened in time".to_owned()),
         };
+        let system = self.link.identity.wait().await;
+        message.properties = owner::with_system(message.properties, &system.to_string());
         let (idle, unconfirmed) = (self.idle.clone(), self.stall_detector.start_publish());
         // In a task of its own, because the channel can only be used again after the confirm,
         // however late that is.

@@ -302,7 +302,7 @@ impl Numbers for RedisNumbers {
     async fn is_claimed(&self, scope: Scope, uid: Uid) -> Result<bool> {
         let server = &self.shared.server;
         let mut get = ::redis::cmd("GET");
-        get.arg(server.claim_key(scope, uid));
+        get.arg(server.key_prefix()? + &server.claim_key(scope, uid));
         let record: Option<String> = server.connection.read(&get).await?;
         Ok(record.is_some())
     }

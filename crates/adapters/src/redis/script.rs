@@ -17,33 +17,45 @@ impl Script {
     }
 
     pub(super) fn call(&self) -> Call<'_> {
-        Call(self.0.prepare_invoke())
+        Call {
+            script: &self.0,
+            keys: Vec::new(),
+            arguments: Vec::new(),
+        }
     }
 }
 
 /// A script with its keys and arguments.
-pub(super) struct Call<'a>(ScriptInvocation<'a>);
+pub(super) struct Call<'a> {
+    script: &'a ::redis::Script,
+    /// Without the prefix.
+    keys: Vec<String>,
+    arguments: Vec<Vec<u8>>,
+}
 
 impl Call<'_> {
     pub(super) fn key(mut self, key: &str) -> Self {
-        self.0.key(key);
+        self.keys.push(key.to_owned());
         self
     }
 
     pub(super) fn arg(mut self, argument: impl ToRedisArgs) -> Self {
-        self.0.arg(argument);
+        argument.write_redis_args(&mut self.arguments);
         self
     }
 
     /// Runs the script, and repeats it once if the connection was lost, so that a restart of Redis
     /// causes no error. Only for scripts that may take effect twice.
     pub(super) async fn run<T: FromRedisValue>(&self, server: &RedisServer) -> Result<T> {
-        server.connection.run(true, &self.0).await
+        server.connection.run(true, &self.invocation(server)?).await
     }
 
     /// Runs the script without ever sending it twice.
     pub(super) async fn run_once<T: FromRedisValue>(&self, server: &RedisServer) -> Result<T> {
-        server.connection.run(false, &self.0).await
+        server
+            .connection
+            .run(false, &self.invocation(server)?)
+            .await
     }
 
     /// Like `run`, for optional calls. `None` if Redis is unavailable, without a delay if that is
@@ -54,5 +66,15 @@ impl Call<'_> {
         } else {
             None
         }
+    }
+
+    fn invocation(&self, server: &RedisServer) -> Result<ScriptInvocation<'_>> {
+        let prefix = server.key_prefix()?;
+        let mut invocation = self.script.prepare_invoke();
+        for key in &self.keys {
+            invocation.key([prefix.as_str(), key].concat());
+        }
+        invocation.arg(&self.arguments);
+        Ok(invocation)
     }
 }

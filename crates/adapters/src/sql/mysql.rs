@@ -7,14 +7,17 @@
 mod errors;
 mod exclusive;
 mod migrate;
+mod system_id;
 
 pub use migrate::{DatabaseOwner, Migrated, after_restore, migrate, migrate_for};
+pub use system_id::SeparatedCopy;
 
 use super::dialect::Dialect;
 use super::pool::{CONNECT_TIMEOUT, PROBE_DELAY};
 use super::tx::with_timeout;
 use super::{Backend, SqlStore};
 use crate::batcher::Batcher;
+use crate::identity::Identity;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
 use secrecy::ExposeSecret;
@@ -82,6 +85,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Opens the store without connecting, so it works even if the server is unavailable. `Invalid` for
 /// a wrong address.
 pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
+    let identity = Identity::default();
+    let observer = identity.clone();
     let pool = AnyPoolOptions::new()
         .max_connections(settings.connections)
         .acquire_timeout(CONNECT_TIMEOUT)
@@ -95,8 +100,12 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
                 Ok(true)
             })
         })
-        .after_connect(|conn, _| {
-            Box::pin(async move { conn.execute(BEGIN_SESSION).await.map(drop) })
+        .after_connect(move |conn, _| {
+            let identity = observer.clone();
+            Box::pin(async move {
+                conn.execute(BEGIN_SESSION).await?;
+                system_id::observe(conn, &identity).await
+            })
         })
         .connect_lazy_with(options(settings)?);
     let options = pool.connect_options();
@@ -107,6 +116,7 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
             probe(options.clone(), callers.len())
         })),
         statement_timeout: STATEMENT_TIMEOUT,
+        identity,
     };
     Ok(SqlStore::new(pool.clone(), pool, backend))
 }

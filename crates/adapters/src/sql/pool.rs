@@ -20,7 +20,12 @@ pub(super) const PROBE_DELAY: Duration = Duration::from_secs(2);
 impl Backend {
     /// Boxed, because the future is large, and would be a part of the future of every statement.
     pub(super) fn session<'a>(&'a self, pool: &'a AnyPool) -> BoxFuture<'a, Result<Session>> {
-        Box::pin(async { Ok(Session::new(self.acquire(pool).await?, self.clone())) })
+        Box::pin(async {
+            let conn = self.acquire(pool).await?;
+            // Afterwards, because a new connection reads the id of its database.
+            self.identity.check_unchanged()?;
+            Ok(Session::new(conn, self.clone()))
+        })
     }
 
     /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does

@@ -8,6 +8,7 @@ mod dialect;
 
 use super::restore::{RaisedSequences, raise_every_sequence};
 use super::{Backend, SqlStore};
+use crate::identity::Identity;
 use dialect::SQLITE;
 use model::clock;
 use model::error::{Error, Result};
@@ -40,6 +41,7 @@ pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore
         address: None,
         probe: None,
         statement_timeout: Duration::MAX,
+        identity: Identity::default(),
     };
     let store = SqlStore::new(reads, writes, backend);
     store.raise_sequences_after_restore().await?;

@@ -10,7 +10,7 @@ use model::error::Error;
 use std::time::{Duration, Instant};
 
 /// Waits until there are `count` dead letters.
-async fn wait_for_dead_letters(queue: &RabbitQueue, count: usize) -> Vec<DeadLetter> {
+pub(super) async fn wait_for_dead_letters(queue: &RabbitQueue, count: usize) -> Vec<DeadLetter> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let letters = queue.dead_letters(100).await.unwrap();

@@ -1,6 +1,8 @@
 //! A virtual host for one test, deleted at the end of the test even if it fails.
 
+use adapters::identity::Identity;
 use adapters::rabbitmq::{RabbitQueue, RabbitSettings};
+use model::SystemId;
 use model::endpoint::{Endpoint, Trust};
 use ports::Publisher;
 use std::future::Future;
@@ -10,6 +12,8 @@ use testkit::servers::{self, RABBITMQ, RABBITMQ_MANAGEMENT};
 
 /// How long a test waits for the server.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+/// The system that the queues of tests belong to.
+pub(crate) const SYSTEM: SystemId = SystemId::from_random(1);
 
 #[derive(Clone)]
 pub(crate) struct VirtualHost {
@@ -103,6 +107,7 @@ impl VirtualHost {
         };
         RabbitSettings {
             endpoint: endpoint(format!("{}/{}", self.server, self.vhost)),
+            identity: Identity::known(SYSTEM),
             management: Some(endpoint(self.management.clone())),
             declares: true,
             max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,

@@ -9,7 +9,8 @@ use super::super::decode::ColumnReader;
 use super::super::restore::{RaisedSequences, raise_every_sequence};
 use super::super::schema::SCHEMA;
 use super::{
-    BEGIN_SESSION, CONNECT_TIMEOUT, MysqlSettings, errors, open_mysql, options, with_timeout,
+    BEGIN_SESSION, CONNECT_TIMEOUT, MysqlSettings, errors, open_mysql, options, system_id,
+    with_timeout,
 };
 use model::error::{Error, Result};
 use model::{InvalidValue, clock};
@@ -102,6 +103,7 @@ async fn migrate_on(
             return Err(Error::Busy("the connection of the migration broke".into()));
         }
     }
+    system_id::create(conn).await?;
     let after = version(conn).await?;
     if let Some(owner) = owner.filter(|_| is_new) {
         conn.execute("DELETE FROM owner")

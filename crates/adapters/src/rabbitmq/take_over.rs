@@ -1,0 +1,81 @@
+//! Gives a virtual host to this system, after the database of its owner was lost.
+
+use super::RabbitQueue;
+use super::connection::describe;
+use super::owner::{MARK, Owner, claim};
+use super::topology::QUEUES;
+use lapin::options::{ExchangeDeleteOptions, QueueDeclareOptions};
+use lapin::types::FieldTable;
+use lapin::{Connection, ErrorKind};
+use model::error::{Error, Result};
+use model::{InvalidValue, SystemId};
+
+const NOT_FOUND: u16 = 404;
+
+impl RabbitQueue {
+    /// Replaces the mark of `previous` with that of this system. Returns false if the virtual host
+    /// belongs to this system already. `Invalid`: it belongs to a third system, or workers of
+    /// `previous` still consume its queues.
+    pub async fn take_over_from(&self, previous: SystemId) -> Result<bool> {
+        let system = self.inner.broker.identity.get()?;
+        let connected = self.inner.broker.connect("chatsystem taking over").await;
+        let (connection, socket) = connected.map_err(|why| self.inner.unavailable(why))?;
+        let taken = take_over(&connection, previous, system).await;
+        // A failure means that the connection has ended already.
+        let _ = connection.close(200, "done".into()).await;
+        socket.shut();
+        let taken = taken.map_err(|error| self.inner.unavailable(describe(&error)))?;
+        taken.map_err(|refusal| Error::invalid("virtual host", refusal))
+    }
+}
+
+async fn take_over(
+    connection: &Connection,
+    previous: SystemId,
+    system: SystemId,
+) -> lapin::Result<Result<bool, InvalidValue>> {
+    if claim(connection, system).await? == Owner::This {
+        return Ok(Ok(false));
+    }
+    if claim(connection, previous).await? != Owner::This {
+        let problem = format!("does not belong to the system {previous}");
+        let fix = "`chat-worker topology` names its owner";
+        return Ok(Err(InvalidValue::new(problem, fix)));
+    }
+    let in_use = || {
+        let problem = format!("is in use by programs of the system {previous}");
+        InvalidValue::new(problem, "use another virtual host, or stop them first")
+    };
+    if has_consumers(connection).await? {
+        return Ok(Err(in_use()));
+    }
+    let channel = connection.create_channel().await?;
+    let options = ExchangeDeleteOptions::default();
+    channel.exchange_delete(MARK.into(), options).await?;
+    Ok(match claim(connection, system).await? {
+        Owner::This => Ok(true),
+        Owner::Other(_) => Err(in_use()),
+    })
+}
+
+async fn has_consumers(connection: &Connection) -> lapin::Result<bool> {
+    let passive = QueueDeclareOptions {
+        passive: true,
+        ..QueueDeclareOptions::default()
+    };
+    for name in QUEUES {
+        // A channel for each queue, because a missing one closes it.
+        let channel = connection.create_channel().await?;
+        let declared = channel.queue_declare(name.into(), passive, FieldTable::default());
+        match declared.await {
+            Ok(queue) if queue.consumer_count() > 0 => return Ok(true),
+            Err(error) if !is_not_found(&error) => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(false)
+}
+
+fn is_not_found(error: &lapin::Error) -> bool {
+    matches!(error.kind(), ErrorKind::ProtocolError(error) if error.get_id() == NOT_FOUND)
+}
