@@ -29,8 +29,9 @@ pub trait Sequences: Send + Sync {
     /// Reserves `size` numbers in each of the scopes, in one transaction, and returns the blocks in
     /// the order of `requests`. If the previous block of a scope does not end at `expected_lo`,
     /// another process held it and may have lost its rest: the end of that block is then recorded
-    /// as a jump, in the same transaction. `Conflict` and `Busy`: other processes reserve numbers
-    /// of the same scopes; nothing was reserved.
+    /// as a jump, in the same transaction. A block starts above `at_least`, even if the store has
+    /// lost the blocks up to there. `Conflict` and `Busy`: other processes reserve numbers of the
+    /// same scopes; nothing was reserved.
     async fn reserve(&self, requests: &[BlockRequest]) -> Result<Vec<Block>>;
     /// The last number reserved in `scope`; 0 if none was.
     async fn high(&self, scope: Scope) -> Result<u64>;
@@ -54,6 +55,8 @@ pub struct BlockRequest {
     pub size: u32,
     /// The end of the block that the caller reserved before, if any.
     pub expected_lo: Option<u64>,
+    /// The highest number that the caller knows to have been reserved, by any process; or 0.
+    pub at_least: u64,
 }
 
 /// The numbers from `lo + 1` to `hi`.

@@ -65,6 +65,7 @@ async fn reserve(tenant: &Tenant, scope: Scope, size: u32, expected_lo: Option<u
         scope,
         size,
         expected_lo,
+        at_least: 0,
     };
     retry(|| {
         tenant

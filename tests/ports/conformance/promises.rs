@@ -100,6 +100,7 @@ macro_rules! promises_of_the_store {
             each_scope_has_its_own_blocks_and_they_are_returned_in_order,
             one_call_may_reserve_a_scope_twice,
             a_block_that_does_not_continue_the_callers_last_one_records_a_jump,
+            a_block_starts_above_the_numbers_that_the_caller_knows,
             no_number_is_in_two_blocks,
             unused_numbers_are_given_back_only_while_their_block_is_the_last,
             the_first_number_bound_to_a_chat_key_stays,

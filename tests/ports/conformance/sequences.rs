@@ -10,6 +10,7 @@ async fn reserve(store: &Store, scope: Scope, size: u32, expected_lo: Option<u64
         scope,
         size,
         expected_lo,
+        at_least: 0,
     };
     let blocks = retry(|| store.sequences.reserve(std::slice::from_ref(&request))).await;
     assert_eq!(blocks.len(), 1, "one block per request");
@@ -50,6 +51,7 @@ pub(crate) async fn each_scope_has_its_own_blocks_and_they_are_returned_in_order
             scope: *scope,
             size,
             expected_lo: None,
+            at_least: 0,
         })
         .collect();
     let blocks = retry(|| store.sequences.reserve(&requests)).await;
@@ -66,6 +68,7 @@ pub(crate) async fn one_call_may_reserve_a_scope_twice(store: Store) {
         scope,
         size: 3,
         expected_lo: None,
+        at_least: 0,
     };
     let requests = [request, request];
     let blocks = retry(|| store.sequences.reserve(&requests)).await;
@@ -84,6 +87,29 @@ pub(crate) async fn a_block_that_does_not_continue_the_callers_last_one_records_
     reserve(&store, scope, 10, Some(20)).await;
     reserve(&store, scope, 10, Some(40)).await;
     assert_eq!(jumps(&store, scope).await, [20, 30]);
+}
+
+pub(crate) async fn a_block_starts_above_the_numbers_that_the_caller_knows(store: Store) {
+    let scope = Scope::Chats(Tenant::new(&store).await.app());
+    let reserve_above = async |at_least| {
+        let requests = [BlockRequest {
+            scope,
+            size: 10,
+            expected_lo: None,
+            at_least,
+        }];
+        retry(|| store.sequences.reserve(&requests)).await[0]
+    };
+    // Without a sequence, with one that is too low, and with one that is high enough.
+    let mut end = 0;
+    for at_least in [100, 5_000_000, 50] {
+        let block = reserve_above(at_least).await;
+        assert!(block.lo >= at_least.max(end), "{block:?}");
+        assert_eq!(block.hi, block.lo + 10);
+        assert_eq!(high(&store, scope).await, block.hi);
+        assert_eq!(jumps(&store, scope).await.last(), Some(&block.lo));
+        end = block.hi;
+    }
 }
 
 pub(crate) async fn no_number_is_in_two_blocks(store: Store) {

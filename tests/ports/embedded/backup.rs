@@ -19,6 +19,7 @@ async fn reserve_block(store: &SqlStore, scope: Scope) -> (u64, u64) {
         scope,
         size: 256,
         expected_lo: None,
+        at_least: 0,
     };
     let block = store.reserve(&[request]).await.unwrap()[0];
     (block.lo, block.hi)

@@ -97,6 +97,7 @@ async fn numbers_reserved_before_the_disk_was_full_are_not_reserved_again() {
         scope,
         size: 256,
         expected_lo: None,
+        at_least: 0,
     };
     let (used, scopes) = (scope(1), (100..2_000).map(scope).collect::<Vec<_>>());
     let before = store.reserve(&[request(used)]).await.unwrap()[0];

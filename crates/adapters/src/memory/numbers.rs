@@ -89,6 +89,7 @@ impl MemoryNumbers {
                         scope,
                         size: self.block,
                         expected_lo,
+                        at_least: 0,
                     })
                     .await?;
                 metrics::number_block_reserved(scope);

@@ -229,7 +229,8 @@ impl Shared {
         let want = BlockRequest {
             scope,
             size: self.block,
-            expected_lo: lease.hi,
+            expected_lo: lease.is_trusted.then_some(lease.hi),
+            at_least: lease.hi,
         };
         let block = self.reserver.reserve(want).await?;
         metrics::number_block_reserved(scope);

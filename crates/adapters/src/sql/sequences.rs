@@ -56,7 +56,7 @@ async fn reserve_all(tx: &mut Tx, requests: &[BlockRequest]) -> Result<Vec<Block
 }
 
 async fn reserve(tx: &mut Tx, request: &BlockRequest) -> Result<Block> {
-    let (lo, hi) = raise_sequence(tx, request.scope, request.size).await?;
+    let (lo, hi) = raise_sequence(tx, request.scope, request.at_least, request.size).await?;
     if lo != 0 && request.expected_lo != Some(lo) {
         mark_jump(tx, request.scope, lo).await?;
     }
@@ -65,12 +65,12 @@ async fn reserve(tx: &mut Tx, request: &BlockRequest) -> Result<Block> {
 
 /// Takes the next number of a scope without reserving a block, so no jump is marked either.
 pub(super) async fn next_number(tx: &mut Tx, scope: Scope) -> Result<Number> {
-    let (_, hi) = raise_sequence(tx, scope, 1).await?;
+    let (_, hi) = raise_sequence(tx, scope, 0, 1).await?;
     Number::new(hi).ok_or_else(|| damaged("a sequence beyond 2^53-1"))
 }
 
-/// Raises a sequence; returns its end before and after.
-async fn raise_sequence(tx: &mut Tx, scope: Scope, by: u32) -> Result<(u64, u64)> {
+/// Raises a sequence to `at_least`, and then `by` more. Returns its end before and after that step.
+async fn raise_sequence(tx: &mut Tx, scope: Scope, at_least: u64, by: u32) -> Result<(u64, u64)> {
     let sql = format!(
         "SELECT hi FROM sequences WHERE scope = ?{}",
         tx.dialect().lock
@@ -84,6 +84,7 @@ async fn raise_sequence(tx: &mut Tx, scope: Scope, by: u32) -> Result<(u64, u64)
             read_lost_numbers(tx.fetch_optional(sql, values).await?)?
         }
     };
+    let lo = lo.max(at_least);
     let hi = lo + u64::from(by);
     if hi > Number::MAX.get() {
         return Err(Error::invalid(

@@ -191,6 +191,7 @@ async fn an_account_has_no_other_privileges(server: &str) {
             scope,
             size: 1,
             expected_lo: None,
+            at_least: 0,
         };
         assert_refused(account, store.create_application(application()).await);
         assert_refused(account, store.reserve(&[request]).await);

@@ -41,6 +41,7 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
             scope,
             size: 256,
             expected_lo,
+            at_least: 0,
         };
         async move { store.reserve(&[request]).await.unwrap()[0] }
     };

@@ -6,7 +6,7 @@ use adapters::sql::{SqlStore, open_sqlite};
 use model::error::Error;
 use model::rates::Rate;
 use model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
-use ports::{IdempotencyClaim, Limiter, NumberGrant, Numbers, Sequences};
+use ports::{IdempotencyClaim, Limiter, NumberGrant, Numbers, Sequences, UnusedNumbers};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -172,6 +172,31 @@ async fn no_number_is_given_twice_after_redis_is_replaced_by_an_empty_one() {
         fixture.redis.delete_data();
         fixture.redis.start_again().await;
         fixture.take_when_available().await;
+    }
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_number_is_given_twice_after_the_database_has_lost_blocks() {
+    let Some(mut fixture) = Fixture::new().await else {
+        return;
+    };
+    for redis_restarts in [false, true] {
+        fixture.take(20 * BLOCK).await;
+        fixture.numbers.close().await.unwrap();
+        let lost = UnusedNumbers {
+            scope: fixture.scope,
+            last: 1,
+            block_end: fixture.high().await,
+        };
+        fixture.store.give_back(&[lost]).await.unwrap();
+        if redis_restarts {
+            fixture.redis.command(&["SAVE"]).unwrap();
+            fixture.redis.kill();
+            fixture.redis.start_again().await;
+            fixture.take_when_available().await;
+        }
+        fixture.take(3 * BLOCK).await;
     }
     fixture.end().await;
 }

@@ -83,7 +83,7 @@ local function allocate(sequence, kind, most, claim, fingerprint, request)
         if not may_reserve(sequence, kind, leased) then
             return 'wait'
         end
-        return 'need ' .. fencing_token .. (ours and ' ' .. fields[3] or '')
+        return 'need ' .. fencing_token .. ' ' .. (fields[3] or 0) .. (ours and ' trusted' or ' fenced')
     end
 
     local take = math.min(most, hi - last)
@@ -93,7 +93,7 @@ local function allocate(sequence, kind, most, claim, fingerprint, request)
     end
     local given = 'given ' .. whole(last - take + 1) .. ' ' .. whole(last)
     if hi - last <= block / 2 and may_reserve(sequence, kind, leased) then
-        return given .. ' ' .. fencing_token .. ' ' .. fields[3]
+        return given .. ' ' .. fencing_token .. ' ' .. fields[3] .. ' trusted'
     end
     return given
 end

@@ -26,8 +26,10 @@ pub(super) enum Answer {
 pub(super) struct Lease {
     /// The fencing token for which the block was reserved.
     pub(super) fencing_token: String,
-    /// The end of the block that this process has, if any.
-    pub(super) hi: Option<u64>,
+    /// The end of the block in the record; 0 without a record.
+    pub(super) hi: u64,
+    /// Whether the record has this fencing token, so that the next block can continue its block.
+    pub(super) is_trusted: bool,
 }
 
 impl Answer {
@@ -92,21 +94,24 @@ fn number(words: &mut SplitAsciiWhitespace<'_>) -> Option<Number> {
 
 fn lease(words: &mut SplitAsciiWhitespace<'_>) -> Option<Lease> {
     let fencing_token = words.next()?.to_owned();
-    let hi = match words.next() {
-        Some(hi) => Some(hi.parse().ok()?),
-        None => None,
+    let hi = words.next()?.parse().ok()?;
+    let is_trusted = match words.next()? {
+        "trusted" => true,
+        "fenced" => false,
+        _ => return None,
     };
-    Some(Lease { fencing_token, hi })
+    Some(Lease { fencing_token, hi, is_trusted })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn lease(hi: Option<u64>) -> Lease {
+    fn lease(hi: u64, is_trusted: bool) -> Lease {
         Lease {
             fencing_token: "ab12".to_owned(),
             hi,
+            is_trusted,
         }
     }
 
@@ -123,15 +128,15 @@ mod tests {
                 },
             ),
             (
-                "given 1 9007199254740991 ab12 256",
+                "given 1 9007199254740991 ab12 256 trusted",
                 Answer::Given {
                     first: Number::new(1).unwrap(),
                     last: number,
-                    early: Some(lease(Some(256))),
+                    early: Some(lease(256, true)),
                 },
             ),
-            ("need ab12", Answer::Need(lease(None))),
-            ("need ab12 256", Answer::Need(lease(Some(256)))),
+            ("need ab12 0 fenced", Answer::Need(lease(0, false))),
+            ("need ab12 256 trusted", Answer::Need(lease(256, true))),
             ("wait", Answer::Wait),
             (
                 "unsettled 9007199254740991",
@@ -162,6 +167,7 @@ mod tests {
             "given x",
             "given 1 1 ab12 x",
             "need",
+            "need ab12 256",
             "wait 1",
             "later",
             "given 1 ab12 2 3",
@@ -178,7 +184,7 @@ mod tests {
             last: number(last),
             early,
         };
-        let early = || Some(lease(Some(256)));
+        let early = || Some(lease(256, true));
         assert_eq!(
             given(7, 9, early()).among(3),
             [given(7, 7, early()), given(8, 8, None), given(9, 9, None)]
@@ -186,8 +192,8 @@ mod tests {
         // The others ask again.
         assert_eq!(given(256, 256, None).among(3), [given(256, 256, None)]);
         assert_eq!(
-            Answer::Need(lease(None)).among(3),
-            [Answer::Need(lease(None)), Answer::Wait, Answer::Wait]
+            Answer::Need(lease(0, false)).among(3),
+            [Answer::Need(lease(0, false)), Answer::Wait, Answer::Wait]
         );
         assert_eq!(Answer::Wait.among(2), [Answer::Wait, Answer::Wait]);
         let gone = || Answer::Other(NumberGrant::Gone);

@@ -7,11 +7,11 @@ if reserved_for ~= fencing_token then
     return 0
 end
 local fields = redis.call('HMGET', sequence, kind .. 'hi', kind .. 'r')
-local ours = fields[2] == fencing_token
-if ours and tonumber(lo) < tonumber(fields[1]) then
+-- Even an outdated record proves that the numbers up to its `hi` were reserved. The database may have lost that.
+if tonumber(lo) < tonumber(fields[1] or 0) then
     return 0
 end
-if not (ours and lo == fields[1]) then
+if not (fields[2] == fencing_token and lo == fields[1]) then
     redis.call('HSET', sequence, kind .. 'n', lo, kind .. 'r', fencing_token)
 end
 redis.call('HSET', sequence, kind .. 'hi', hi)
