@@ -5,3 +5,4 @@
 
 pub mod mysql;
 pub mod rabbitmq;
+pub mod redis;

@@ -100,7 +100,11 @@ fn lease(words: &mut SplitAsciiWhitespace<'_>) -> Option<Lease> {
         "fenced" => false,
         _ => return None,
     };
-    Some(Lease { fencing_token, hi, is_trusted })
+    Some(Lease {
+        fencing_token,
+        hi,
+        is_trusted,
+    })
 }
 
 #[cfg(test)]
