@@ -9,4 +9,5 @@
 mod command_order;
 mod explore;
 mod fenced_numbers;
+mod journal;
 mod message_flow;
