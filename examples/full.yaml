@@ -21,6 +21,7 @@ spec:
   mysql:
     urlSecretRef: {name: acme-mysql}                             # key: url
     migrationURLSecretRef: {name: acme-mysql, key: migrationUrl} # account that can change tables; absent: urlSecretRef
+    # passwordSecretRef, migrationPasswordSecretRef: {name, key} # if another Secret has the password; also in redis and elasticsearch
     migrationDeadlineSeconds: 86400                              # a migration that takes longer is stopped
     tls: {mode: Verify, caSecretRef: {name: acme-ca, key: ca.crt}} # Verify | Plaintext
   redis:
@@ -84,7 +85,7 @@ spec:
     enabled: true
     apiFrom: []                    # who can reach the API; empty: every address
     metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}] # empty: every pod
-    egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672] # ports of the servers' pods or hosts and of webhooks, any address, besides DNS
+    egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379] # ports of the servers' pods or hosts and of webhooks, any address, besides DNS
   monitoring:
     podMonitor: {enabled: true, labels: {release: kube-prometheus-stack}}
   commonLabels: {app.kubernetes.io/part-of: shop}          # of all objects of this system, including pods and Jobs

@@ -975,6 +975,27 @@ spec:
               elasticsearch:
                 description: Elasticsearch 8 or 9.
                 properties:
+                  passwordSecretRef:
+                    description: >-
+                      Password for the address in urlSecretRef, if another Secret contains it. Not
+                      percent-encoded.
+                    nullable: true
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                   tls:
                     default:
                       mode: Verify
@@ -1275,8 +1296,50 @@ spec:
                     maximum: 2592000.0
                     minimum: 60.0
                     type: integer
+                  migrationPasswordSecretRef:
+                    description: >-
+                      Password for the address in migrationURLSecretRef, if another Secret contains
+                      it. Not percent-encoded.
+                    nullable: true
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                   migrationURLSecretRef:
                     description: "Address with an account that can change tables, used only by the migration. Absent: urlSecretRef."
+                    nullable: true
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  passwordSecretRef:
+                    description: >-
+                      Password for the address in urlSecretRef, if another Secret contains it. Not
+                      percent-encoded.
                     nullable: true
                     properties:
                       key:
@@ -1351,6 +1414,10 @@ spec:
                 required:
                 - urlSecretRef
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .migrationPasswordSecretRef
+                  message: migrationPasswordSecretRef requires migrationURLSecretRef
+                  rule: has(self.migrationURLSecretRef) || !has(self.migrationPasswordSecretRef)
               networkPolicy:
                 default:
                   enabled: true
@@ -1363,6 +1430,7 @@ spec:
                   - 9200
                   - 15671
                   - 15672
+                  - 26379
                 description: Network policies.
                 properties:
                   apiFrom:
@@ -1498,6 +1566,7 @@ spec:
                     - 9200
                     - 15671
                     - 15672
+                    - 26379
                     description: "Allowed outgoing TCP ports, to any address, besides DNS: those of the servers' pods or hosts, not of Services in front of them, and those of webhooks."
                     items:
                       format: int32
@@ -3931,6 +4000,27 @@ spec:
               redis:
                 description: Redis 7 or later, or Valkey.
                 properties:
+                  passwordSecretRef:
+                    description: >-
+                      Password for the address in urlSecretRef, if another Secret contains it. Not
+                      percent-encoded.
+                    nullable: true
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                   tls:
                     default:
                       mode: Verify

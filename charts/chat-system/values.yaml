@@ -21,15 +21,20 @@ numbering:
 
 # The servers. The address of each is in a Secret in the release's namespace. `tls.mode` is Verify or Plaintext.
 # `tls.caSecretRef` ({name, key}) refers to the CA certificates (PEM) to trust instead of the system's.
+# With `key: ""`, the Secret has the keys host, port, username, password, and database or vhost instead of a URL.
+# `passwordSecretRef` ({name, key}) refers to the password for the address, if another Secret contains it.
 mysql:
   # mysql://user:password@host:3306/database
   urlSecretRef: {name: chat-mysql, key: url}
+  passwordSecretRef: {}
   # An account that can change tables: {name, key}. Empty: urlSecretRef is used.
   migrationURLSecretRef: {}
+  migrationPasswordSecretRef: {}
   tls: {mode: Verify, caSecretRef: {}}
 redis:
   # rediss://user:password@host:6379
   urlSecretRef: {name: chat-redis, key: url}
+  passwordSecretRef: {}
   tls: {mode: Verify, caSecretRef: {}}
 rabbitmq:
   # amqps://user:password@host:5671/vhost
@@ -40,6 +45,7 @@ rabbitmq:
 elasticsearch:
   # https://user:password@host:9200
   urlSecretRef: {name: chat-elasticsearch, key: url}
+  passwordSecretRef: {}
   tls: {mode: Verify, caSecretRef: {}}
 
 api:
@@ -116,7 +122,7 @@ networkPolicy:
   metricsFrom: []
   # Ports that the pods can connect to: those of the servers' pods or hosts, not of Services, and 443 for webhooks. A trace
   # collector needs 4318 too.
-  egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672]
+  egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379]
 
 monitoring:
   # Lets the Prometheus Operator find the pods' metrics. Set the labels by which your Prometheus selects PodMonitors.

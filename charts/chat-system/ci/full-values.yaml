@@ -8,10 +8,15 @@ logLevel: Debug
 dataPrefix: acme
 numbering: {mode: MySQL}
 mysql:
-  migrationURLSecretRef: {name: chat-mysql, key: migrationUrl}
+  passwordSecretRef: {name: passwords, key: chat}
+  migrationURLSecretRef: {name: chat-migration, key: ""}
+  migrationPasswordSecretRef: {name: passwords, key: migrate}
   tls: {mode: Verify, caSecretRef: {name: authorities, key: mysql.crt}}
 redis:
   tls: {mode: Plaintext}
+rabbitmq:
+  urlSecretRef: {name: rabbitmq-default-user, key: ""}
+  managementURLSecretRef: {name: rabbitmq-default-user, key: ""}
 api:
   autoscaling: {minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 60}
   auth: {adminKeySecretRef: {name: admin, key: key}, signingKeySecretRef: {name: signing, key: key}}

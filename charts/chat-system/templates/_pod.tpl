@@ -110,7 +110,23 @@ spec:
     defaultMode: 292
     sources:
       {{- range include "chat-system.secrets" . | fromYamlArray }}
-      - secret: {name: {{ .name }}, items: [{key: {{ .key }}, path: {{ .path }}}]}
+      {{- $path := .path }}
+      {{- if .ref.key }}
+      - secret: {name: {{ .ref.name }}, items: [{key: {{ .ref.key }}, path: {{ $path }}{{ if .password }}/url{{ end }}}]}
+      {{- else }}
+      - secret: {name: {{ .ref.name }}, items: [{key: host, path: {{ $path }}/host}]}
+      - secret:
+          name: {{ .ref.name }}
+          # The Secret need not have all of these keys.
+          optional: true
+          items:
+            {{- range concat (list "port" "username" "database" "vhost") (empty .password | ternary (list "password") list) }}
+            - {key: {{ . }}, path: {{ $path }}/{{ . }}}
+            {{- end }}
+      {{- end }}
+      {{- with .password }}
+      - secret: {name: {{ .name }}, items: [{key: {{ .key }}, path: {{ $path }}/password}]}
+      {{- end }}
       {{- end }}
 {{- end }}
 
@@ -150,19 +166,23 @@ volumeMounts:
 
 {{- /*
 A YAML list of the secrets that a component needs, and no others. Each is mounted as a file at `path`. The environment
-variable `variable` contains the full path; `name` and `key` refer to the Secret.
+variable `variable` contains the full path; `ref` refers to the Secret. If `ref` has no key, or `password` refers to another
+Secret, `path` is a directory with the parts of a URL.
 */}}
 {{- define "chat-system.secrets" -}}
 {{- $values := .root.Values }}
+{{- if and $values.mysql.migrationPasswordSecretRef (not $values.mysql.migrationURLSecretRef) }}
+{{- fail "mysql.migrationPasswordSecretRef requires mysql.migrationURLSecretRef" }}
+{{- end }}
 {{- $all := list }}
-{{- $mysql := dict "variable" "CHAT_MYSQL_URL_FILE" "path" "mysql-url" "ref" $values.mysql.urlSecretRef }}
+{{- $mysql := dict "variable" "CHAT_MYSQL_URL_FILE" "path" "mysql-url" "ref" $values.mysql.urlSecretRef "password" $values.mysql.passwordSecretRef }}
 {{- if and (eq .component "migrate") $values.mysql.migrationURLSecretRef }}
-{{- $mysql = dict "variable" "CHAT_MYSQL_URL_FILE" "path" "mysql-migration-url" "ref" $values.mysql.migrationURLSecretRef }}
+{{- $mysql = dict "variable" "CHAT_MYSQL_URL_FILE" "path" "mysql-migration-url" "ref" $values.mysql.migrationURLSecretRef "password" $values.mysql.migrationPasswordSecretRef }}
 {{- end }}
 {{- $all = append $all $mysql }}
-{{- $all = append $all (dict "variable" "CHAT_REDIS_URL_FILE" "path" "redis-url" "ref" $values.redis.urlSecretRef) }}
+{{- $all = append $all (dict "variable" "CHAT_REDIS_URL_FILE" "path" "redis-url" "ref" $values.redis.urlSecretRef "password" $values.redis.passwordSecretRef) }}
 {{- $all = append $all (dict "variable" "CHAT_RABBITMQ_URL_FILE" "path" "rabbitmq-url" "ref" $values.rabbitmq.urlSecretRef) }}
-{{- $all = append $all (dict "variable" "CHAT_ELASTICSEARCH_URL_FILE" "path" "elasticsearch-url" "ref" $values.elasticsearch.urlSecretRef) }}
+{{- $all = append $all (dict "variable" "CHAT_ELASTICSEARCH_URL_FILE" "path" "elasticsearch-url" "ref" $values.elasticsearch.urlSecretRef "password" $values.elasticsearch.passwordSecretRef) }}
 {{- if and (eq .component "api") $values.api.auth.adminKeySecretRef }}
 {{- $all = append $all (dict "variable" "CHAT_ADMIN_KEY_FILE" "path" "admin-key" "ref" $values.api.auth.adminKeySecretRef) }}
 {{- end }}
@@ -178,7 +198,5 @@ variable `variable` contains the full path; `name` and `key` refer to the Secret
 {{- $all = append $all (dict "variable" (printf "CHAT_%s_CA_FILE" (upper $server)) "path" (printf "%s-ca.pem" $server) "ref" .) }}
 {{- end }}
 {{- end }}
-{{- range $all }}
-- {variable: {{ .variable }}, path: {{ .path }}, name: {{ .ref.name }}, key: {{ .ref.key }}}
-{{- end }}
+{{- toYaml $all }}
 {{- end }}

@@ -204,6 +204,17 @@ pub fn complete_url(url: &str, scheme: &str, port: u16) -> String {
     format!("{scheme}:{before}{hosts}{after}")
 }
 
+/// The URL with this password instead of its own, if it has one. Operators of servers often write
+/// Secrets that contain only a password.
+pub fn with_password(url: &str, password: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else {
+        return url.to_owned();
+    };
+    let (credentials, address) = rest.rsplit_once('@').unwrap_or(("", rest));
+    let user = credentials.split(':').next().unwrap_or_default();
+    format!("{scheme}://{user}:{}@{address}", percent_encode(password))
+}
+
 fn percent_encode(text: &str) -> String {
     let encode = |byte: u8| {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
@@ -289,6 +300,18 @@ mod tests {
         );
         for url in ["https://a", "a", "", "a@b//c"] {
             assert_eq!(urls_of_hosts(url), [url]);
+        }
+    }
+
+    #[test]
+    fn a_password_is_added_to_a_url_or_replaces_its_own() {
+        for (url, expected) in [
+            ("mysql://chat@db/chat", "mysql://chat:p%40%2F@db/chat"),
+            ("mysql://chat:o@ld@db/chat", "mysql://chat:p%40%2F@db/chat"),
+            ("rediss://redis:6379", "rediss://:p%40%2F@redis:6379"),
+            ("no URL", "no URL"),
+        ] {
+            assert_eq!(with_password(url, "p@/"), expected);
         }
     }
 

@@ -62,8 +62,8 @@ pub(super) fn build(system: &System) -> Job {
 /// again.
 fn checksum(system: &System) -> String {
     let spec = &system.spec;
-    let url = spec.mysql.migration_url_secret_ref.as_ref();
-    let url = url.unwrap_or(&spec.mysql.url_secret_ref);
+    let (url, password) = spec.mysql.migration_account();
+    let password = password.map(|key| system.checksum(key));
     let authority = spec.mysql.tls.ca_secret_ref.as_ref();
     let authority = authority.map(|key| system.checksum(key));
     meta::checksum(&(
@@ -71,7 +71,7 @@ fn checksum(system: &System) -> String {
         (&spec.pod_template, &spec.workers.resources),
         (&spec.common_labels, &spec.common_annotations),
         pod::references(system, Component::Migrate),
-        (system.checksum(url), authority),
+        (system.checksum(url), password, authority),
     ))
 }
 

@@ -6,11 +6,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The database.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("has(self.migrationURLSecretRef) || !has(self.migrationPasswordSecretRef)")
+    .message("migrationPasswordSecretRef requires migrationURLSecretRef")
+    .field_path(".migrationPasswordSecretRef"))]
 pub struct Mysql {
     /// Address with user, password and database: mysql://user:password@host:3306/database. Instead of the key url, the Secret can have the keys host, port, username, password and database.
     pub url_secret_ref: SecretKey,
+    /// Password for the address in urlSecretRef, if another Secret contains it. Not percent-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_secret_ref: Option<SecretKey>,
     /// Address with an account that can change tables, used only by the migration. Absent: urlSecretRef.
     #[serde(
         rename = "migrationURLSecretRef",
@@ -18,6 +24,9 @@ pub struct Mysql {
         skip_serializing_if = "Option::is_none"
     )]
     pub migration_url_secret_ref: Option<SecretKey>,
+    /// Password for the address in migrationURLSecretRef, if another Secret contains it. Not percent-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration_password_secret_ref: Option<SecretKey>,
     /// Seconds that a migration may take before it is stopped. A change also applies to a running migration.
     #[serde(default = "migration_deadline_seconds")]
     #[schemars(range(min = 60, max = 2_592_000))]
@@ -25,6 +34,21 @@ pub struct Mysql {
     /// Encryption of the connection.
     #[serde(default)]
     pub tls: Tls,
+}
+
+impl Mysql {
+    /// The address of the programs, and its password if another Secret contains it.
+    pub fn account(&self) -> (&SecretKey, Option<&SecretKey>) {
+        (&self.url_secret_ref, self.password_secret_ref.as_ref())
+    }
+
+    /// The same for the migration.
+    pub fn migration_account(&self) -> (&SecretKey, Option<&SecretKey>) {
+        match &self.migration_url_secret_ref {
+            Some(url) => (url, self.migration_password_secret_ref.as_ref()),
+            None => self.account(),
+        }
+    }
 }
 
 /// A day, because changing a large table can take hours.
@@ -38,6 +62,9 @@ fn migration_deadline_seconds() -> i32 {
 pub struct Redis {
     /// Address with password: rediss://user:password@host:6379. Instead of the key url, the Secret can have the keys host, port, username and password.
     pub url_secret_ref: SecretKey,
+    /// Password for the address in urlSecretRef, if another Secret contains it. Not percent-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_secret_ref: Option<SecretKey>,
     /// Encryption of the connection.
     #[serde(default)]
     pub tls: Tls,
@@ -63,6 +90,9 @@ pub struct Rabbitmq {
 pub struct Elasticsearch {
     /// Address with user and password: https://user:password@host:9200. Instead of the key url, the Secret can have the keys host, port, username and password.
     pub url_secret_ref: SecretKey,
+    /// Password for the address in urlSecretRef, if another Secret contains it. Not percent-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_secret_ref: Option<SecretKey>,
     /// Encryption of the connection.
     #[serde(default)]
     pub tls: Tls,

@@ -167,9 +167,9 @@ fn enabled() -> bool {
     true
 }
 
-/// The usual ports of the servers and of RabbitMQ's management API.
+/// The usual ports of the servers, of RabbitMQ's management API and of Redis Sentinel.
 fn egress_ports() -> Vec<i32> {
-    vec![443, 3306, 5671, 5672, 6379, 9200, 15671, 15672]
+    vec![443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379]
 }
 
 /// Metrics collection.

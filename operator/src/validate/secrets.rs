@@ -104,6 +104,16 @@ pub(super) fn references(spec: &ChatSystemSpec) -> Vec<Reference<'_>> {
         ),
     ];
     let others = [
+        ("mysql.passwordSecretRef", &spec.mysql.password_secret_ref),
+        (
+            "mysql.migrationPasswordSecretRef",
+            &spec.mysql.migration_password_secret_ref,
+        ),
+        ("redis.passwordSecretRef", &spec.redis.password_secret_ref),
+        (
+            "elasticsearch.passwordSecretRef",
+            &spec.elasticsearch.password_secret_ref,
+        ),
         ("mysql.tls.caSecretRef", &spec.mysql.tls.ca_secret_ref),
         ("redis.tls.caSecretRef", &spec.redis.tls.ca_secret_ref),
         ("rabbitmq.tls.caSecretRef", &spec.rabbitmq.tls.ca_secret_ref),

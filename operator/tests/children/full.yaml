@@ -95,6 +95,8 @@ spec:
       protocol: TCP
     - port: 15672
       protocol: TCP
+    - port: 26379
+      protocol: TCP
   ingress:
   - from:
     - namespaceSelector:

@@ -72,12 +72,15 @@ fn without_fields_of_the_operator() -> Value {
 
 /// A merge patch for fields that have their default in the full sample.
 fn other_values() -> Value {
+    let password = |key: &str| json!({ "name": "passwords", "key": key });
     json!({
         "image": { "registry": "registry.example.com/chat", "pullPolicy": "Always" },
         "logLevel": "Debug",
         "dataPrefix": "acme",
         "numbering": { "mode": "MySQL" },
-        "redis": { "tls": { "mode": "Plaintext" } },
+        "mysql": { "passwordSecretRef": password("mysql") },
+        "redis": { "passwordSecretRef": password("redis"), "tls": { "mode": "Plaintext" } },
+        "elasticsearch": { "passwordSecretRef": password("elastic") },
         "api": { "rateLimit": { "enabled": false }, "trustedProxies": 2 },
         "reconciliation": { "schedule": "*/5 * * * *" },
         "audit": { "suspend": true },

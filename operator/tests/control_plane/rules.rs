@@ -61,6 +61,7 @@ fn rules() -> Vec<Rule> {
         json!({ "digests": { "api": digest, "worker": digest } })
     };
     let nothing = json!({});
+    let secret = json!({ "name": "other" });
     let host = "chat.example.com";
     let route = json!({ "parentRefs": [{ "name": "public" }] });
     let mut rules = vec![
@@ -90,6 +91,14 @@ fn rules() -> Vec<Rule> {
             nothing.clone(),
             spec(json!({ "numbering": { "mode": "MySQL" } })),
             spec(json!({ "numbering": { "mode": "Redis" } })),
+        ),
+        on_create(
+            "spec.mysql.migrationPasswordSecretRef",
+            "migrationPasswordSecretRef requires migrationURLSecretRef",
+            spec(json!({ "mysql": { "migrationPasswordSecretRef": secret } })),
+            spec(
+                json!({ "mysql": { "migrationPasswordSecretRef": secret, "migrationURLSecretRef": secret } }),
+            ),
         ),
         on_update(
             "spec.api.replicas",

@@ -1,7 +1,7 @@
 //! The resource definitions: they must equal the committed file, be small enough, describe every
 //! field, and accept the samples.
 
-use crate::samples::FULL;
+use crate::samples::{FULL, HIGH_AVAILABILITY};
 use kube::CustomResourceExt;
 use operator::crd::{ChatApplication, ChatSystem};
 use operator::manifest;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const DEFINITIONS: &str = include_str!("../../../crds/chatsystem.yaml");
-const SAMPLES: [(&str, &str); 4] = [
+const SAMPLES: [(&str, &str); 5] = [
     (
         "ten lines",
         include_str!("../../../examples/ten-lines.yaml"),
@@ -20,6 +20,7 @@ const SAMPLES: [(&str, &str); 4] = [
         include_str!("../../../examples/own-servers.yaml"),
     ),
     ("full", include_str!("../../../examples/full.yaml")),
+    ("high availability", HIGH_AVAILABILITY),
 ];
 const APPLICATION: &str = include_str!("../../../examples/application.yaml");
 
@@ -223,8 +224,12 @@ fn the_full_sample_contains_every_field_of_the_specification() {
     missing.retain(|path| {
         let of_another_role = path.starts_with("workers.");
         let key_of_a_secret = path.ends_with("SecretRef.key");
-        let authority = path.ends_with("tls.caSecretRef");
-        !of_another_role && !key_of_a_secret && !authority && !ALTERNATIVES.contains(&path.as_str())
+        let optional_secret = ["caSecretRef", "passwordSecretRef", "PasswordSecretRef"];
+        let optional_secret = optional_secret.iter().any(|name| path.ends_with(name));
+        !of_another_role
+            && !key_of_a_secret
+            && !optional_secret
+            && !ALTERNATIVES.contains(&path.as_str())
     });
     assert_eq!(missing, Vec::<String>::new());
 }

@@ -34,12 +34,21 @@ fn secret_value(name: &str, key: &str, plaintext: bool) -> &'static str {
 }
 
 /// The environment and files of a container, as a kubelet would provide them.
-struct ContainerContext {
+pub(crate) struct ContainerContext {
     environment: BTreeMap<String, String>,
     files: BTreeMap<String, &'static str>,
 }
 
 fn container_context(pod: &PodSpec, config: &ConfigMap, plaintext: bool) -> ContainerContext {
+    context_with_secrets(pod, config, |name, key| secret_value(name, key, plaintext))
+}
+
+/// `value` returns the value of a key in a Secret.
+pub(crate) fn context_with_secrets(
+    pod: &PodSpec,
+    config: &ConfigMap,
+    value: impl Fn(&str, &str) -> &'static str,
+) -> ContainerContext {
     let [container] = &pod.containers[..] else {
         panic!("the pod has more than one container");
     };
@@ -56,23 +65,28 @@ fn container_context(pod: &PodSpec, config: &ConfigMap, plaintext: bool) -> Cont
     let volume = &pod.volumes.as_ref().unwrap()[0];
     assert_eq!(mount.name, volume.name);
     let sources = volume.projected.as_ref().unwrap().sources.as_ref().unwrap();
-    let files = sources.iter().map(|source| {
-        let projection = source.secret.as_ref().unwrap();
-        let item = &projection.items.as_ref().unwrap()[0];
-        let path = format!("{}/{}", mount.mount_path, item.path);
-        (path, secret_value(&projection.name, &item.key, plaintext))
-    });
-    ContainerContext {
-        environment,
-        files: files.collect(),
+    let mut files = BTreeMap::new();
+    for source in sources {
+        let secret = source.secret.as_ref().unwrap();
+        for item in secret.items.as_ref().unwrap() {
+            let path = format!("{}/{}", mount.mount_path, item.path);
+            let before = files.insert(path, value(&secret.name, &item.key));
+            assert_eq!(before, None, "{} is mounted twice", item.path);
+        }
     }
+    ContainerContext { environment, files }
 }
 
 impl ContainerContext {
     /// The settings that a program reads in this container. They are passed as flags, and secrets
     /// and mounted files are written to a temporary directory.
-    fn settings<S: Args>(&self) -> S {
+    pub(crate) fn settings<S: Args>(&self) -> S {
         let directory = tempfile::tempdir().unwrap();
+        let mounted = |path: &str| directory.path().join(path.trim_start_matches('/'));
+        for (path, text) in &self.files {
+            std::fs::create_dir_all(mounted(path).parent().unwrap()).unwrap();
+            std::fs::write(mounted(path), text).unwrap();
+        }
         let command = S::augment_args(Command::new("program").no_binary_name(true));
         let command = command.mut_args(|arg| arg.env(None));
         let known: Vec<_> = command.get_arguments().filter_map(Arg::get_long).collect();
@@ -85,9 +99,8 @@ impl ContainerContext {
             if known.contains(&secret_flag.as_str()) {
                 std::fs::write(&file, value).unwrap();
                 flags.push(format!("--{secret_flag}={}", file.display()));
-            } else if let Some(text) = self.files.get(value) {
-                std::fs::write(&file, text).unwrap();
-                flags.push(format!("--{flag}={}", file.display()));
+            } else if name.ends_with("_FILE") {
+                flags.push(format!("--{flag}={}", mounted(value).display()));
             } else if known.contains(&flag.as_str()) {
                 flags.push(format!("--{flag}={value}"));
             }

@@ -7,6 +7,7 @@ mod definition;
 mod environment;
 mod invalid;
 mod mutated;
+mod other_operators;
 mod program;
 mod rights;
 mod samples;

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 pub(crate) const TEN_LINES: &str = include_str!("../../../examples/ten-lines.yaml");
 pub(crate) const FULL: &str = include_str!("../../../examples/full.yaml");
+pub(crate) const HIGH_AVAILABILITY: &str = include_str!("../../../examples/high-availability.yaml");
 
 pub(crate) fn sample(text: &str) -> ChatSystem {
     manifest::read(text).unwrap().remove(0)

@@ -1,7 +1,7 @@
 //! Parses the value of one setting. An error says what is wrong with it; clap adds the value, so
 //! secrets are checked elsewhere.
 
-use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url};
+use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, join_url, with_password};
 use secrecy::SecretString;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -43,8 +43,8 @@ pub(super) fn secret(source: &str) -> Result<SecretString, String> {
     Ok(text.trim().into())
 }
 
-/// Like `secret`, for the URL of a server. A directory can contain its parts as separate files, see
-/// `URL_PARTS`. Such a URL has no scheme yet.
+/// Like `secret`, for the URL of a server. A directory can contain the files `url` and `password`,
+/// or the parts of the URL as separate files, see `URL_PARTS`. A URL of parts has no scheme yet.
 pub(super) fn url(source: &str) -> Result<SecretString, String> {
     url_with_parts(source, &URL_PARTS)
 }
@@ -61,9 +61,13 @@ fn url_with_parts(source: &str, parts: &[&str]) -> Result<SecretString, String> 
         return secret(source);
     }
     let read = |part: &str| std::fs::read_to_string(directory.join(part)).ok();
-    let url = join_url(|part| read(part).filter(|_| parts.contains(&part)));
+    let url = match (read("url"), read("password")) {
+        (Some(url), Some(password)) => Some(with_password(url.trim(), password.trim())),
+        (Some(url), None) => Some(url.trim().to_owned()),
+        (None, _) => join_url(|part| read(part).filter(|_| parts.contains(&part))),
+    };
     url.map(SecretString::from)
-        .ok_or_else(|| "the directory has no file named host".to_owned())
+        .ok_or_else(|| "the directory has no file named host or url".to_owned())
 }
 
 pub(super) fn ca_file(path: &str) -> Result<CaFile, String> {

@@ -1,6 +1,6 @@
 //! The files with addresses, certificate authorities and keys. Each file is one key of a mounted
-//! Secret, and a setting contains its path. If a Secret contains the parts of a URL, the path is
-//! that of a directory with these parts.
+//! Secret, and a setting contains its path. If a Secret contains the parts of a URL, or another
+//! Secret its password, the path is that of a directory with these parts.
 
 use crate::crd::{SECRETS_VOLUME, SecretKey};
 use crate::names::Component;
@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "/etc/chatsystem/secrets";
 const MANAGEMENT_URL: &str = "rabbitmq-management-url";
+const PASSWORD: &str = "password";
 /// Readable for every user, because the user of the pod depends on the cluster. The pod has only
 /// one.
 const MODE: i32 = 0o444;
@@ -22,32 +23,47 @@ struct File<'a> {
     variable: String,
     name: &'static str,
     secret: &'a SecretKey,
+    /// The password for the URL in `secret`.
+    password: Option<&'a SecretKey>,
+}
+
+impl<'a> File<'a> {
+    /// The keys of Secrets that the file comes from, each with a name.
+    fn keys(self) -> impl Iterator<Item = (String, &'a SecretKey)> {
+        let password = self.password.map(|key| (self.password_path(), key));
+        std::iter::once((self.name.to_owned(), self.secret)).chain(password)
+    }
+
+    fn password_path(&self) -> String {
+        format!("{}/{PASSWORD}", self.name)
+    }
 }
 
 /// The files of a component. Only the API gets the admin key and the signing key, and only
 /// reconciliation the address of RabbitMQ's management API.
 fn files(system: &System, component: Component) -> Vec<File<'_>> {
     let spec = &system.spec;
-    let migration_url = match component {
-        Component::Migrate => spec.mysql.migration_url_secret_ref.as_ref(),
-        _ => None,
+    let mysql = match component {
+        Component::Migrate => spec.mysql.migration_account(),
+        _ => spec.mysql.account(),
     };
+    let (redis, search) = (&spec.redis, &spec.elasticsearch);
     let addresses = [
+        ("CHAT_MYSQL_URL", "mysql-url", mysql),
         (
-            "CHAT_MYSQL_URL",
-            "mysql-url",
-            migration_url.unwrap_or(&spec.mysql.url_secret_ref),
+            "CHAT_REDIS_URL",
+            "redis-url",
+            (&redis.url_secret_ref, redis.password_secret_ref.as_ref()),
         ),
-        ("CHAT_REDIS_URL", "redis-url", &spec.redis.url_secret_ref),
         (
             "CHAT_RABBITMQ_URL",
             "rabbitmq-url",
-            &spec.rabbitmq.url_secret_ref,
+            (&spec.rabbitmq.url_secret_ref, None),
         ),
         (
             "CHAT_ELASTICSEARCH_URL",
             "elasticsearch-url",
-            &spec.elasticsearch.url_secret_ref,
+            (&search.url_secret_ref, search.password_secret_ref.as_ref()),
         ),
     ];
     let authorities = [
@@ -88,17 +104,19 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
     };
     let component_secrets = component_secrets
         .into_iter()
-        .filter_map(|(variable, name, secret)| Some((variable, name, secret?)));
-    let file = |(variable, name, secret)| File {
+        .filter_map(|(variable, name, secret)| Some((variable, name, (secret?, None))));
+    let file = |(variable, name, (secret, password))| File {
         variable: format!("{variable}_FILE"),
         name,
         secret,
+        password,
     };
     let authorities = authorities.into_iter().filter_map(|(variable, name, tls)| {
         Some(File {
             variable: variable.to_owned(),
             name,
             secret: tls.ca_secret_ref.as_ref()?,
+            password: None,
         })
     });
     let addresses = addresses.into_iter().chain(component_secrets).map(file);
@@ -119,30 +137,25 @@ pub(super) fn environment(system: &System, component: Component) -> Vec<EnvVar> 
 pub(in crate::build) fn references(
     system: &System,
     component: Component,
-) -> BTreeMap<&str, &SecretKey> {
+) -> BTreeMap<String, &SecretKey> {
     let files = files(system, component).into_iter();
-    files.map(|file| (file.name, file.secret)).collect()
+    files.flat_map(File::keys).collect()
 }
 
 /// The checksum of each file's content.
-pub(in crate::build) fn checksums(system: &System, component: Component) -> BTreeMap<&str, &str> {
-    let files = files(system, component).into_iter();
-    files
-        .map(|file| (file.name, system.checksum(file.secret)))
+pub(in crate::build) fn checksums(system: &System, component: Component) -> BTreeMap<String, &str> {
+    let keys = references(system, component).into_iter();
+    keys.map(|(name, key)| (name, system.checksum(key)))
         .collect()
 }
 
 pub(super) fn volume(system: &System, component: Component) -> Volume {
-    let sources = files(system, component)
-        .into_iter()
-        .map(|file| VolumeProjection {
-            secret: Some(SecretProjection {
-                name: file.secret.name.clone(),
-                items: Some(items(system, &file)),
-                optional: None,
-            }),
-            ..VolumeProjection::default()
-        });
+    let sources = files(system, component).into_iter().flat_map(|file| {
+        let password = file
+            .password
+            .map(|key| projection(key, vec![item(&key.key, file.password_path())]));
+        std::iter::once(projection(file.secret, items(system, &file))).chain(password)
+    });
     Volume {
         name: SECRETS_VOLUME.to_owned(),
         projected: Some(ProjectedVolumeSource {
@@ -153,23 +166,42 @@ pub(super) fn volume(system: &System, component: Component) -> Volume {
     }
 }
 
+fn projection(secret: &SecretKey, items: Vec<KeyToPath>) -> VolumeProjection {
+    VolumeProjection {
+        secret: Some(SecretProjection {
+            name: secret.name.clone(),
+            items: Some(items),
+            optional: None,
+        }),
+        ..VolumeProjection::default()
+    }
+}
+
 fn items(system: &System, file: &File<'_>) -> Vec<KeyToPath> {
-    let item = |key: &str, path: String| KeyToPath {
-        key: key.to_owned(),
-        path,
-        mode: None,
-    };
     let parts = system.url_parts(file.secret);
     if parts.is_empty() {
-        return vec![item(&file.secret.key, file.name.to_owned())];
+        let path = match file.password {
+            Some(_) => format!("{}/url", file.name),
+            None => file.name.to_owned(),
+        };
+        return vec![item(&file.secret.key, path)];
     }
-    let is_used = |part: &&String| {
-        file.name != MANAGEMENT_URL || MANAGEMENT_URL_PARTS.contains(&part.as_str())
+    let is_used = |part: &&String| match part.as_str() {
+        PASSWORD => file.password.is_none(),
+        part => file.name != MANAGEMENT_URL || MANAGEMENT_URL_PARTS.contains(&part),
     };
     let parts = parts.iter().filter(is_used);
     parts
         .map(|part| item(part, format!("{}/{part}", file.name)))
         .collect()
+}
+
+fn item(key: &str, path: String) -> KeyToPath {
+    KeyToPath {
+        key: key.to_owned(),
+        path,
+        mode: None,
+    }
 }
 
 pub(super) fn mount() -> VolumeMount {

@@ -148,6 +148,20 @@ fn a_directory_can_contain_the_parts_of_a_url() {
 }
 
 #[test]
+fn a_directory_can_contain_a_url_and_its_password() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = ["--mysql-url-file", directory.path().to_str().unwrap()];
+    for (file, text, url) in [
+        ("url", "mysql://chat@db/chat\n", "mysql://chat@db/chat"),
+        ("password", "p@ss\n", "mysql://chat:p%40ss@db/chat"),
+    ] {
+        std::fs::write(directory.path().join(file), text).unwrap();
+        let read: ServerSettings = parse(&flags).unwrap();
+        assert_eq!(read.mysql_url.expose_secret(), url);
+    }
+}
+
+#[test]
 fn a_ca_file_needs_a_certificate() {
     let directory = tempfile::tempdir().unwrap();
     let text = directory.path().join("text");
