@@ -18,6 +18,7 @@ spec:
   logLevel: Info                   # Error | Warn | Info | Debug | Trace
   dataPrefix: chat                 # Redis keys and search index; immutable. MySQL database and RabbitMQ vhost are in the URLs
   numbering: {mode: Redis}         # Redis | MySQL; immutable
+  journal: {enabled: true, maxAgeSeconds: 90000, maxSize: 2Gi} # in RabbitMQ; brings back what the database loses. Mi or Gi
   mysql:
     urlSecretRef: {name: acme-mysql}                             # key: url
     migrationURLSecretRef: {name: acme-mysql, key: migrationUrl} # account that can change tables; absent: urlSecretRef

@@ -6,6 +6,7 @@ kind: ChatSystem
 metadata: {name: acme}
 spec:
   version: "0.1.0"
+  journal: {maxSize: 10Gi}         # on each node of RabbitMQ; enough for the commands between two backups
   mysql:
     urlSecretRef: {name: acme-addresses, key: mysql}
     passwordSecretRef: {name: mysql-custom-user-secret, key: chat}

@@ -638,7 +638,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -1215,6 +1215,38 @@ spec:
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-._/:a-z0-9]*[a-z0-9])?$
+                    type: string
+                type: object
+              journal:
+                default:
+                  enabled: true
+                  maxAgeSeconds: 90000
+                  maxSize: 2Gi
+                description: >-
+                  The journal, from which messages come back that the database loses in a
+                  failover or a restore.
+                properties:
+                  enabled:
+                    default: true
+                    description: >-
+                      If false, messages that the database loses in a failover or a restore stay
+                      lost. For brokers without streams.
+                    type: boolean
+                  maxAgeSeconds:
+                    default: 90000
+                    description: >-
+                      How long commands are kept, including deleted texts. It must exceed the time
+                      between two backups of the database.
+                    format: int32
+                    maximum: 31536000.0
+                    minimum: 60.0
+                    type: integer
+                  maxSize:
+                    default: 2Gi
+                    description: >-
+                      Disk space on each node of RabbitMQ, in Mi or Gi. Beyond it, the oldest
+                      commands are removed before their time.
+                    pattern: ^[1-9][0-9]{0,5}[MG]i$
                     type: string
                 type: object
               logLevel:
@@ -2159,7 +2191,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -4631,7 +4663,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -5300,7 +5332,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -5516,7 +5548,7 @@ spec:
                         maxReplicas: 5
                         backlogPerReplica: 5000
                         scaleDownStabilizationSeconds: 300
-                    description: Store messages.
+                    description: Store messages and check the journal.
                     properties:
                       affinity:
                         description: "Preferred or required nodes. Absent in api or workers: as in podTemplate. Absent there or empty: long-running pods of a component prefer nodes without another pod of it."
@@ -5969,7 +6001,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6686,7 +6718,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6912,6 +6944,9 @@ spec:
                 self.version == oldSelf.version || !has(self.image.digests) ||
                 !has(oldSelf.image.digests) || self.image.digests.api != oldSelf.image.digests.api ||
                 self.image.digests.worker != oldSelf.image.digests.worker
+            - fieldPath: .workers.messages.autoscaling.minReplicas
+              message: "minReplicas must be at least 1 while the journal is enabled: these workers notice and replay what the database has lost"
+              rule: "!self.journal.enabled || self.workers.messages.autoscaling.minReplicas > 0"
           status:
             description: Observed state.
             nullable: true

@@ -99,7 +99,8 @@ servers:
     resources: {requests: {cpu: 50m, memory: 64Mi}}
   rabbitmq:
     image: rabbitmq:4-management
-    storage: 4Gi
+    # For the queues, and for the journal, which takes up to 2Gi by default.
+    storage: 8Gi
     resources: {requests: {cpu: 100m, memory: 256Mi}}
   elasticsearch:
     image: elasticsearch:8.19.21

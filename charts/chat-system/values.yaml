@@ -18,6 +18,9 @@ dataPrefix: chat
 numbering:
   # Redis (fast) or MySQL (one write per number, works without Redis). Cannot be changed later.
   mode: Redis
+# Keeps stored commands in RabbitMQ, so that messages come back that the database loses in a failover or a restore. maxAgeSeconds
+# must exceed the time between two backups. maxSize, in Mi or Gi, is disk space on each node of RabbitMQ.
+journal: {enabled: true, maxAgeSeconds: 90000, maxSize: 2Gi}
 
 # The servers. The address of each is in a Secret in the release's namespace. `tls.mode` is Verify or Plaintext.
 # `tls.caSecretRef` ({name, key}) refers to the CA certificates (PEM) to trust instead of the system's.
@@ -78,7 +81,7 @@ api:
   env: []
 
 # `replicas: null` leaves the number of a role's workers to another autoscaler, such as KEDA. What api.autoscaling says about the
-# current number of pods applies here too.
+# current number of pods applies here too. Keep at least one for messages: these workers also check the journal.
 workers:
   chats: {replicas: 1, resources: {}, env: []}
   messages: {replicas: 2, resources: {}, env: []}

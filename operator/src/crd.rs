@@ -15,6 +15,7 @@ mod application;
 mod backends;
 mod descriptions;
 mod exposure;
+mod journal;
 mod maintenance;
 mod pods;
 mod quantities;
@@ -35,6 +36,7 @@ pub use exposure::{
     Exposure, ExposureType, HttpRoute, Ingress, Monitoring, NetworkPolicy, ParentReference,
     PodMonitor, Service, ServiceType,
 };
+pub use journal::{Journal, JournalSize};
 pub use maintenance::{MaintenanceWindow, Weekday};
 pub use pods::{
     DisruptionBudget, Image, ImageDigests, LogLevel, Placement, PodTemplate, PullPolicy,
@@ -126,6 +128,9 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("self.version == oldSelf.version || !has(self.image.digests) || !has(oldSelf.image.digests) || self.image.digests.api != oldSelf.image.digests.api || self.image.digests.worker != oldSelf.image.digests.worker")
     .message("image.digests are those of the previous version; change or remove them together with version")
     .field_path(".image.digests"))]
+#[x_kube(validation = Rule::new("!self.journal.enabled || self.workers.messages.autoscaling.minReplicas > 0")
+    .message("minReplicas must be at least 1 while the journal is enabled: these workers notice and replay what the database has lost")
+    .field_path(".workers.messages.autoscaling.minReplicas"))]
 pub struct ChatSystemSpec {
     /// Tag of the images chat-api and chat-worker. It is independent of the operator's version: change it to upgrade.
     #[schemars(
@@ -159,6 +164,9 @@ pub struct ChatSystemSpec {
     /// How numbers are allocated.
     #[serde(default)]
     pub numbering: Numbering,
+    /// The journal, from which messages come back that the database loses in a failover or a restore.
+    #[serde(default)]
+    pub journal: Journal,
     /// The database: MySQL 8 or later, or MariaDB 10.6 or later.
     pub mysql: Mysql,
     /// Redis 7 or later, or Valkey.

@@ -119,6 +119,7 @@ pub fn validate(resource: &ChatSystem, observed: &Observed) -> Result<System, In
     let mut invalid = Vec::new();
     invalid.extend(invalid_name(&name));
     invalid.extend(invalid_bounds(spec));
+    invalid.extend(unchecked_journal(spec));
     invalid.extend(invalid_exposure(spec));
     invalid.extend(invalid_networks(spec));
     invalid.extend(reserved_keys(spec));
@@ -202,6 +203,17 @@ fn invalid_bounds(spec: &ChatSystemSpec) -> Vec<InvalidField> {
             (min > max).then(|| invalid_field(format!("{field}.minReplicas"), problem))
         })
         .collect()
+}
+
+/// Workers are scaled by their queues, and a loss in the database adds nothing to a queue.
+fn unchecked_journal(spec: &ChatSystemSpec) -> Option<InvalidField> {
+    let may_have_no_worker = spec.workers.messages.autoscaling.min_replicas < 1;
+    (spec.journal.enabled && may_have_no_worker).then(|| {
+        invalid_field(
+            "spec.workers.messages.autoscaling.minReplicas",
+            "must be at least 1 while the journal is enabled",
+        )
+    })
 }
 
 fn invalid_exposure(spec: &ChatSystemSpec) -> Vec<InvalidField> {

@@ -7,6 +7,7 @@ image:
 logLevel: Debug
 dataPrefix: acme
 numbering: {mode: MySQL}
+journal: {enabled: true, maxAgeSeconds: 2592000, maxSize: 20Gi}
 mysql:
   passwordSecretRef: {name: passwords, key: chat}
   migrationURLSecretRef: {name: chat-migration, key: ""}

@@ -3,6 +3,11 @@ CHAT_LISTEN: 0.0.0.0:8080
 CHAT_ADMIN_LISTEN: 0.0.0.0:8081
 CHAT_KEY_PREFIX: {{ .Values.dataPrefix | quote }}
 CHAT_NUMBERING: {{ .Values.numbering.mode | lower | quote }}
+{{- with .Values.journal }}
+CHAT_JOURNAL: {{ .enabled | ternary "on" "off" | quote }}
+CHAT_JOURNAL_MAX_AGE_SECONDS: {{ int64 .maxAgeSeconds | quote }}
+CHAT_JOURNAL_MAX_BYTES: {{ mul (regexFind "[0-9]+" .maxSize) (hasSuffix "Gi" .maxSize | ternary 1024 1) 1024 1024 | quote }}
+{{- end }}
 CHAT_AUTH_MODE: keys
 CHAT_TRUSTED_PROXIES: {{ kindIs "invalid" .Values.api.trustedProxies | ternary (eq .Values.exposure.type "None" | ternary 0 1) .Values.api.trustedProxies | quote }}
 {{- with .Values.api.rateLimit }}
@@ -39,6 +44,9 @@ CHAT_TLS_INSECURE: {{ join "," . | quote }}
 {{- end -}}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" .Release.Name) }}
 {{- fail (printf "the name of the release, %s, is longer than 40 characters or does not start with a letter" .Release.Name) }}
+{{- end }}
+{{- if and .Values.journal.enabled (eq (toString .Values.workers.messages.replicas) "0") }}
+{{- fail "workers.messages.replicas must be at least 1 while the journal is enabled: these workers notice and replay what the database has lost" }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap

@@ -33,12 +33,18 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         ("CHAT_ADMIN_LISTEN", format!("0.0.0.0:{}", pod::ADMIN_PORT)),
         ("CHAT_KEY_PREFIX", spec.data_prefix.clone()),
         ("CHAT_NUMBERING", numbering(spec.numbering.mode).to_owned()),
+        ("CHAT_JOURNAL", switch(spec.journal.enabled)),
+        (
+            "CHAT_JOURNAL_MAX_AGE_SECONDS",
+            spec.journal.max_age_seconds.to_string(),
+        ),
+        (
+            "CHAT_JOURNAL_MAX_BYTES",
+            spec.journal.max_size.bytes().to_string(),
+        ),
         ("CHAT_AUTH_MODE", "keys".to_owned()),
         ("CHAT_TRUSTED_PROXIES", trusted_proxies(spec).to_string()),
-        (
-            "CHAT_PAGE",
-            if spec.api.page { "on" } else { "off" }.to_owned(),
-        ),
+        ("CHAT_PAGE", switch(spec.api.page)),
         ("CHAT_RATE_LIMIT", rate_limit(&spec.api.rate_limit)),
         (
             "CHAT_EXPECTED_REPLICAS",
@@ -60,6 +66,10 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         .into_iter()
         .map(|(name, value)| (name.to_owned(), value))
         .collect()
+}
+
+fn switch(is_on: bool) -> String {
+    if is_on { "on" } else { "off" }.to_owned()
 }
 
 fn trusted_proxies(spec: &ChatSystemSpec) -> i32 {

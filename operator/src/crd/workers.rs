@@ -40,7 +40,7 @@ impl Role {
 pub struct Workers {
     /// Store chats.
     pub chats: Worker,
-    /// Store messages.
+    /// Store messages and check the journal.
     pub messages: Worker,
     /// Write stored data to the search index.
     pub indexing: Worker,

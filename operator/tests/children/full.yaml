@@ -36,6 +36,9 @@ data:
   CHAT_AUTH_MODE: keys
   CHAT_CORS_ORIGINS: https://app.example.com
   CHAT_EXPECTED_REPLICAS: "10"
+  CHAT_JOURNAL: "on"
+  CHAT_JOURNAL_MAX_AGE_SECONDS: "90000"
+  CHAT_JOURNAL_MAX_BYTES: "2147483648"
   CHAT_KEY_PREFIX: chat
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
@@ -316,7 +319,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: fa29e017
+        chatsystem.io/settings-checksum: 2bf6281b
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-chats
@@ -487,7 +490,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: fa29e017
+        chatsystem.io/settings-checksum: 2bf6281b
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-messages
@@ -658,7 +661,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: fa29e017
+        chatsystem.io/settings-checksum: 2bf6281b
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-indexing
@@ -829,7 +832,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: fa29e017
+        chatsystem.io/settings-checksum: 2bf6281b
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-webhooks
@@ -1000,7 +1003,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: fa29e017
+        chatsystem.io/settings-checksum: 2bf6281b
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: api

@@ -27,6 +27,9 @@ data:
   CHAT_ADMIN_LISTEN: 0.0.0.0:8081
   CHAT_AUTH_MODE: keys
   CHAT_EXPECTED_REPLICAS: "2"
+  CHAT_JOURNAL: "on"
+  CHAT_JOURNAL_MAX_AGE_SECONDS: "90000"
+  CHAT_JOURNAL_MAX_BYTES: "2147483648"
   CHAT_KEY_PREFIX: chat
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
@@ -251,7 +254,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: eacafb9c
+        chatsystem.io/settings-checksum: afa77dbf
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
@@ -386,7 +389,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: eacafb9c
+        chatsystem.io/settings-checksum: afa77dbf
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
@@ -521,7 +524,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: eacafb9c
+        chatsystem.io/settings-checksum: afa77dbf
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
@@ -656,7 +659,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: eacafb9c
+        chatsystem.io/settings-checksum: afa77dbf
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
@@ -791,7 +794,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: eacafb9c
+        chatsystem.io/settings-checksum: afa77dbf
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme

@@ -62,6 +62,7 @@ fn rules() -> Vec<Rule> {
     };
     let nothing = json!({});
     let secret = json!({ "name": "other" });
+    let no_workers = json!({ "messages": { "autoscaling": { "minReplicas": 0 } } });
     let host = "chat.example.com";
     let route = json!({ "parentRefs": [{ "name": "public" }] });
     let mut rules = vec![
@@ -91,6 +92,12 @@ fn rules() -> Vec<Rule> {
             nothing.clone(),
             spec(json!({ "numbering": { "mode": "MySQL" } })),
             spec(json!({ "numbering": { "mode": "Redis" } })),
+        ),
+        on_create(
+            "spec.workers.messages.autoscaling.minReplicas",
+            "minReplicas must be at least 1 while the journal is enabled",
+            spec(json!({ "workers": no_workers })),
+            spec(json!({ "workers": no_workers, "journal": { "enabled": false } })),
         ),
         on_create(
             "spec.mysql.migrationPasswordSecretRef",

@@ -164,6 +164,7 @@ fn every_field_reaches_its_setting() {
     let mut resource = sample(FULL);
     resource.spec.data_prefix = "acme".to_owned();
     resource.spec.numbering.mode = NumberingMode::MySQL;
+    resource.spec.journal.max_age_seconds = 600;
     resource.spec.api.rate_limit.requests_per_second = 100_000;
     let (api, workers) = settings(&resource, false);
     assert_eq!(api.page, Switch::On);
@@ -176,6 +177,8 @@ fn every_field_reaches_its_setting() {
     }
     let servers = api.servers.endpoints().unwrap();
     assert_eq!(servers.key_prefix, "acme");
+    let journal = servers.journal.unwrap();
+    assert_eq!((journal.max_age_seconds, journal.max_bytes), (600, 2 << 30));
     assert_eq!(servers.numbering, Numbering::Mysql);
     assert_eq!(api.serving.trusted_proxies, 1);
     let rates = Rates::parse("general=100000/s,create=50/s").unwrap();
@@ -193,7 +196,12 @@ fn every_field_reaches_its_setting() {
     resource.spec.api.rate_limit.enabled = false;
     resource.spec.api.auth.admin_key_secret_ref = None;
     resource.spec.api.autoscaling = None;
-    let (api, _) = settings(&resource, false);
+    resource.spec.journal.enabled = false;
+    let (api, workers) = settings(&resource, false);
+    let of_workers = workers.iter().map(|(_, worker)| &worker.servers);
+    for servers in of_workers.chain([&api.servers]) {
+        assert!(servers.endpoints().unwrap().journal.is_none());
+    }
     assert_eq!(api.serving.rates(), Rates::OFF);
     assert_eq!(api.expected_replicas, 2);
     assert_eq!(admin_keys(&api), 0);

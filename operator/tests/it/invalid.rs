@@ -62,6 +62,18 @@ fn a_setting_that_the_operator_sets_itself_is_refused() {
 }
 
 #[test]
+fn the_journal_needs_a_worker_that_checks_it() {
+    let mut resource = sample(FULL);
+    resource.spec.workers.messages.autoscaling.min_replicas = 0;
+    let field = "spec.workers.messages.autoscaling.minReplicas";
+    let expected = only(field, "must be at least 1 while the journal is enabled");
+    let found = validate(&resource, &without_cluster());
+    assert_eq!(found, Err(InvalidFields(expected)));
+    resource.spec.journal.enabled = false;
+    assert!(validate(&resource, &without_cluster()).is_ok());
+}
+
+#[test]
 fn a_password_in_a_setting_is_refused_and_not_printed() {
     let found = invalid_fields(&without_cluster(), |resource| {
         resource.spec.pod_template.env = vec![env("CHAT_OTLP_ENDPOINT", "https://me:canary@host")];
