@@ -3934,7 +3934,7 @@ spec:
                 description: RabbitMQ 3.10 or later with its management plugin.
                 properties:
                   managementURLSecretRef:
-                    description: "Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, reconciliation whether queues are idle. Instead of the key url, the Secret can have the keys host, username and password."
+                    description: "Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, reconciliation whether queues are idle, workers whether they lack members. Instead of the key url, the Secret can have the keys host, username and password."
                     properties:
                       key:
                         default: url
@@ -6981,7 +6981,7 @@ spec:
               conditions:
                 description: >-
                   Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied,
-                  BackendsReady, QueueMetricsAvailable, DeadLetters.
+                  BackendsReady, QueueMetricsAvailable, DeadLetters, DatabaseWentBack, QueuesReplicated.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

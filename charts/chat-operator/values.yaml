@@ -42,7 +42,7 @@ networkPolicy:
   # Who can read the metrics, as peers of a NetworkPolicy. Empty: every pod.
   metricsFrom: []
   # Ports that the operator can connect to: those of pods or hosts, not of Services. They are for the API server (8443 on
-  # minikube, 16443 on MicroK8s), the API and the readiness of pods, and RabbitMQ's management API.
+  # minikube, 16443 on MicroK8s), the API, readiness and metrics of pods, and RabbitMQ's management API.
   egressPorts: [443, 6443, 8443, 16443, 8080, 8081, 15671, 15672]
 
 # A PodMonitor for the operator's metrics. Created only if the cluster has the Prometheus Operator.

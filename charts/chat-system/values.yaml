@@ -42,7 +42,7 @@ redis:
 rabbitmq:
   # amqps://user:password@host:5671/vhost
   urlSecretRef: {name: chat-rabbitmq, key: url}
-  # https://user:password@host:15671: the management API, where reconciliation checks whether the queues are idle.
+  # https://user:password@host:15671: the management API, which shows whether the queues are idle, and whether they lack members.
   managementURLSecretRef: {name: chat-rabbitmq, key: managementUrl}
   tls: {mode: Verify, caSecretRef: {}}
 elasticsearch:

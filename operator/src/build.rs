@@ -25,7 +25,7 @@ pub use meta::{
     system_labels, system_objects_selector,
 };
 pub(crate) use meta::{checksum, common as common_metadata};
-pub use pod::{ADMIN_PORT, API_PORT_NAME};
+pub use pod::{ADMIN_PORT, ADMIN_PORT_NAME, API_PORT_NAME};
 pub use service::service_url;
 
 use crate::validate::System;

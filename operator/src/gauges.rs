@@ -46,7 +46,7 @@ struct Pods {
     ready: i32,
 }
 
-const CONDITIONS: [&str; 7] = [
+const CONDITIONS: [&str; 9] = [
     "Ready",
     "Available",
     "Progressing",
@@ -54,6 +54,8 @@ const CONDITIONS: [&str; 7] = [
     "BackendsReady",
     "QueueMetricsAvailable",
     "DeadLetters",
+    "DatabaseWentBack",
+    "QueuesReplicated",
 ];
 
 /// Records the current state of a system.

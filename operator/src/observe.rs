@@ -11,6 +11,7 @@ pub mod pods;
 pub mod queues;
 pub mod rollout;
 mod schema;
+pub mod worker_gauges;
 
 use crate::build::checksum;
 use crate::crd::{ChatSystem, ChatSystemSpec, SecretKey, TlsMode};
@@ -188,7 +189,11 @@ impl RequestTimer {
 
     fn restart(&mut self, has_failed: bool) {
         self.failures = if has_failed { self.failures + 1 } else { 0 };
-        self.next = Some(Instant::now() + retry_delay(self.failures));
+        self.restart_with(retry_delay(self.failures));
+    }
+
+    fn restart_with(&mut self, delay: Duration) {
+        self.next = Some(Instant::now() + delay);
     }
 }
 

@@ -6,12 +6,14 @@
 
 mod changes;
 mod conditions;
+mod durability;
 mod events;
+mod new_condition;
 mod write;
 
 pub use changes::{is_significant_change, round_down, with_backlog_of};
-pub(crate) use conditions::{condition, failed};
 pub use events::{SystemEvent, events, foreign_autoscaler_event, scaling_event};
+pub(crate) use new_condition::{condition, failed};
 pub use write::{StatusWriter, WrittenStatus};
 
 use crate::crd::{ApiStatus, ChatSystem, ChatSystemStatus, ExposureType, Role, WorkerStatus};
@@ -19,6 +21,7 @@ use crate::failure::Failure;
 use crate::kinds::Kind;
 use crate::observe::migration::Migration;
 use crate::observe::rollout::Rollout;
+use crate::observe::worker_gauges::WorkerGauges;
 use crate::scaling::{AckRate, LowDemand, ScalingDecision, ScalingHistory};
 use crate::validate::InvalidFields;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -54,6 +57,7 @@ pub struct Observation {
     pub queue_metrics: Option<Result<(), Failure>>,
     /// The number of dead letters. `None`: unknown.
     pub dead_letters: Option<u64>,
+    pub worker_gauges: WorkerGauges,
 }
 
 /// The workers of one role.

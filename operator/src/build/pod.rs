@@ -21,7 +21,7 @@ pub(super) const API_PORT: i32 = 8080;
 pub const API_PORT_NAME: &str = "http";
 /// The port for probes and metrics, and its name.
 pub const ADMIN_PORT: i32 = 8081;
-pub(super) const ADMIN_PORT_NAME: &str = "admin";
+pub const ADMIN_PORT_NAME: &str = "admin";
 
 /// At shutdown workers finish the commands that were delivered to them, which takes less than 50 s.
 const GRACE_SECONDS: i64 = 60;

@@ -32,7 +32,7 @@ pub struct ChatSystemStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["role".into()]))]
     pub workers: Vec<WorkerStatus>,
-    /// Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied, BackendsReady, QueueMetricsAvailable, DeadLetters.
+    /// Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied, BackendsReady, QueueMetricsAvailable, DeadLetters, DatabaseWentBack, QueuesReplicated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,

@@ -1,7 +1,7 @@
 //! Finds a pod that serves the API of a system. Like the readiness reports, requests go to the pod
 //! itself, so they do not depend on how the API is exposed.
 
-use super::pods::{is_active, is_ready, pod_url};
+use super::pods::{is_active, is_ready, named_port_url};
 use crate::build::{API_PORT_NAME, selector};
 use crate::names::Component;
 use k8s_openapi::api::core::v1::Pod;
@@ -18,12 +18,5 @@ pub async fn api_url(
     let labels = selector(system, Component::Api);
     let pods = pods.list(&ListParams::default().labels(&labels)).await?;
     let mut ready = pods.iter().filter(|pod| is_active(pod) && is_ready(pod));
-    Ok(ready.find_map(|pod| pod_url(pod, api_port(pod)?)))
-}
-
-fn api_port(pod: &Pod) -> Option<i32> {
-    let containers = pod.spec.as_ref()?.containers.iter();
-    let mut ports = containers.flat_map(|container| container.ports.iter().flatten());
-    let port = ports.find(|port| port.name.as_deref() == Some(API_PORT_NAME))?;
-    Some(port.container_port)
+    Ok(ready.find_map(|pod| named_port_url(pod, API_PORT_NAME)))
 }

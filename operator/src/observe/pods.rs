@@ -371,8 +371,16 @@ fn pod_failure(pod: &Pod, reason: &str, message: &str) -> Failure {
     }
 }
 
+/// Like `pod_url`, for the port with this name.
+pub(super) fn named_port_url(pod: &Pod, name: &str) -> Option<String> {
+    let containers = pod.spec.as_ref()?.containers.iter();
+    let mut ports = containers.flat_map(|container| container.ports.iter().flatten());
+    let port = ports.find(|port| port.name.as_deref() == Some(name))?;
+    pod_url(pod, port.container_port)
+}
+
 /// The URL of a port of the pod. `None` before the pod has an address.
-pub(super) fn pod_url(pod: &Pod, port: i32) -> Option<String> {
+fn pod_url(pod: &Pod, port: i32) -> Option<String> {
     let address = pod.status.as_ref()?.pod_ip.as_ref()?;
     let host = if address.contains(':') {
         format!("[{address}]")

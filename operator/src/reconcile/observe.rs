@@ -9,6 +9,7 @@ use crate::names::Component;
 use crate::observe::child_state::ChildStates;
 use crate::observe::pods::PodObservation;
 use crate::observe::queues::{ManagementApi, QueueObservation};
+use crate::observe::worker_gauges::GaugeObservation;
 use crate::observe::{SecretContents, optional, read_secrets};
 use crate::signing_key;
 use std::collections::BTreeSet;
@@ -28,6 +29,7 @@ pub(super) struct Servers {
     pub(super) management_api: Option<ManagementApi>,
     pub(super) queues: QueueObservation,
     pub(super) pods: PodObservation,
+    pub(super) workers: GaugeObservation,
 }
 
 pub(super) async fn read_cluster(run: &Reconcile<'_>) -> Result<Cluster, kube::Error> {
@@ -76,10 +78,10 @@ impl Servers {
         children: &ChildStates,
         migration_job: &str,
     ) {
-        let (queues, pods) = (&mut self.queues, &mut self.pods);
+        let (queues, pods, workers) = (&mut self.queues, &mut self.pods, &mut self.workers);
         if run.resource.spec.is_hibernating() {
             // RabbitMQ may have been stopped, too.
-            (*queues, *pods) = Default::default();
+            (*queues, *pods, *workers) = Default::default();
             return;
         }
         let has_ready_worker = Role::ALL.into_iter().any(|role| {
@@ -88,7 +90,17 @@ impl Servers {
         });
         let Context { client, http, .. } = run.context;
         let api = self.management_api.as_ref();
+        let messages = run.rollout(children, Component::Worker(Role::Messages));
+        let read_gauges = async {
+            match messages {
+                Some(rollout) if rollout.replicas > 0 => {
+                    workers.update(client, http, run.resource).await;
+                }
+                _ => *workers = GaugeObservation::default(),
+            }
+        };
         tokio::join!(
+            read_gauges,
             queues.update(&run.context.management_client, api, has_ready_worker, now()),
             pods.update(client, http, run.resource, children, migration_job, now()),
         );

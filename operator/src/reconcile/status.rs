@@ -53,6 +53,7 @@ pub(super) fn observation(
         backends: servers.pods.backends.clone(),
         queue_metrics: servers.queues.availability.clone(),
         dead_letters: servers.queues.dead_letters(),
+        worker_gauges: servers.workers.gauges.clone(),
     }
 }
 

@@ -1,12 +1,14 @@
 //! The conditions Available, Ready, Progressing, Reconciling, Stalled, MigrationsApplied,
-//! BackendsReady, QueueMetricsAvailable and DeadLetters.
+//! BackendsReady, QueueMetricsAvailable and DeadLetters. Two more are in `durability`.
 
 use super::Observation;
+use super::durability::{database_went_back, queues_replicated};
+use super::new_condition::{NewCondition, condition, failed};
 use crate::crd::{ChatSystem, Role};
 use crate::failure::{Failure, SCHEMA_MISSING, SCHEMA_TOO_NEW};
 use crate::observe::migration::Migration;
 use crate::observe::rollout::Rollout;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 
 /// The message during a rollout.
@@ -22,58 +24,6 @@ enum Cause {
     Temporary(Failure),
     /// It stays until a person changes something.
     Lasting(Failure),
-}
-
-/// A condition without its generation and transition time.
-#[derive(Clone)]
-pub(crate) struct NewCondition {
-    type_: &'static str,
-    status: &'static str,
-    reason: String,
-    message: String,
-}
-
-pub(crate) fn condition(
-    type_: &'static str,
-    status: &'static str,
-    reason: &str,
-    message: impl Into<String>,
-) -> NewCondition {
-    NewCondition {
-        type_,
-        status,
-        reason: reason.to_owned(),
-        message: message.into(),
-    }
-}
-
-/// A condition that is False because of a failure.
-pub(crate) fn failed(type_: &'static str, failure: &Failure) -> NewCondition {
-    condition(type_, "False", &failure.reason, failure.message.clone())
-}
-
-impl NewCondition {
-    /// Adds the generation and the transition time, which stays the same if the status did not
-    /// change.
-    pub(crate) fn complete(
-        self,
-        generation: Option<i64>,
-        before: &[Condition],
-        now: Timestamp,
-    ) -> Condition {
-        let unchanged = before
-            .iter()
-            .find(|before| before.type_ == self.type_ && before.status == self.status);
-        Condition {
-            type_: self.type_.to_owned(),
-            status: self.status.to_owned(),
-            reason: self.reason,
-            message: self.message,
-            observed_generation: generation,
-            last_transition_time: unchanged
-                .map_or(Time(now), |before| before.last_transition_time.clone()),
-        }
-    }
 }
 
 /// All conditions, always in this order.
@@ -99,6 +49,8 @@ pub(super) fn compute(
         backends_ready(observed),
         queue_metrics_available(observed),
         dead_letters(observed),
+        database_went_back(&resource.spec.journal, &observed.worker_gauges, now),
+        queues_replicated(&observed.worker_gauges),
     ];
     let generation = resource.metadata.generation;
     all.map(|new| new.complete(generation, before, now)).into()
@@ -427,7 +379,7 @@ fn queue_metrics_available(observed: &Observation) -> NewCondition {
     }
 }
 
-/// The only condition that reports a problem when it is True.
+/// Reports a problem when it is True.
 fn dead_letters(observed: &Observation) -> NewCondition {
     let type_ = "DeadLetters";
     match observed.dead_letters {

@@ -19,10 +19,7 @@ pub struct SystemEvent {
 pub fn events(before: &[Condition], after: &[Condition]) -> Vec<SystemEvent> {
     let mut events: Vec<SystemEvent> = Vec::new();
     for condition in after {
-        let is_unchanged = before.iter().any(|before| {
-            (&before.type_, &before.status, &before.reason)
-                == (&condition.type_, &condition.status, &condition.reason)
-        });
+        let is_unchanged = before.iter().any(|before| is_same(before, condition));
         let is_problem = is_problem(condition);
         let is_relevant = match condition.type_.as_str() {
             "Progressing" | "Reconciling" | "Stalled" => false,
@@ -76,12 +73,18 @@ pub fn foreign_autoscaler_event(autoscaler: &str, deployment: &str) -> SystemEve
     }
 }
 
+/// Whether two conditions report the same. Two losses in the database differ only in their time,
+/// which is in the message.
+fn is_same(before: &Condition, after: &Condition) -> bool {
+    (&before.type_, &before.status, &before.reason) == (&after.type_, &after.status, &after.reason)
+        && (after.type_ != "DatabaseWentBack" || before.message == after.message)
+}
+
 /// Whether the condition reports a problem.
 fn is_problem(condition: &Condition) -> bool {
-    let status = if condition.type_ == "DeadLetters" {
-        "True"
-    } else {
-        "False"
+    let status = match condition.type_.as_str() {
+        "DeadLetters" | "DatabaseWentBack" => "True",
+        _ => "False",
     };
     condition.status == status && condition.reason != "JobPending"
 }

@@ -75,6 +75,7 @@ fn healthy() -> Observation {
         backends: Some(Ok(())),
         queue_metrics: Some(Ok(())),
         dead_letters: Some(0),
+        worker_gauges: WorkerGauges::default(),
     }
 }
 
@@ -147,7 +148,7 @@ fn every_status_and_condition_names_its_generation() {
     for observed in [healthy(), refused, failed] {
         let status = computed(&resource(|_| ()), &observed, at(0));
         assert_eq!(status.observed_generation, Some(3));
-        assert_eq!(status.conditions.len(), 9);
+        assert_eq!(status.conditions.len(), 11);
         for condition in status.conditions {
             assert_eq!(condition.observed_generation, Some(3));
         }

@@ -424,6 +424,8 @@ spec:
           value: /etc/chatsystem/secrets/rabbitmq-url
         - name: CHAT_ELASTICSEARCH_URL_FILE
           value: /etc/chatsystem/secrets/elasticsearch-url
+        - name: CHAT_RABBITMQ_MANAGEMENT_URL_FILE
+          value: /etc/chatsystem/secrets/rabbitmq-management-url
         envFrom:
         - configMapRef:
             name: acme-config
@@ -497,6 +499,11 @@ spec:
               - key: url
                 path: elasticsearch-url
               name: acme-elasticsearch
+          - secret:
+              items:
+              - key: managementUrl
+                path: rabbitmq-management-url
+              name: acme-rabbitmq
 ---
 apiVersion: apps/v1
 kind: Deployment

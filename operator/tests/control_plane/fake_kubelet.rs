@@ -6,14 +6,17 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus};
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobStatus, UncountedTerminatedPods};
+use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{Api, Patch, PatchParams};
+use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, ResourceExt};
+use operator::names::Component;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,6 +75,40 @@ impl FakeKubelet {
     pub(crate) fn fail_jobs(&self, fail: bool) {
         self.switches.fail_jobs.store(fail, Ordering::Relaxed);
     }
+}
+
+/// Creates a ready pod that is named like its component, and has one port on the loopback address.
+pub(crate) async fn create_ready_pod(
+    namespace: &TestNamespace,
+    component: Component,
+    port_name: &str,
+    port: u16,
+) {
+    let labels = operator::build::selector("acme", component);
+    let labels: BTreeMap<_, _> = labels
+        .split(',')
+        .filter_map(|label| label.split_once('='))
+        .collect();
+    let name = component.name();
+    let pod = json!({
+        "metadata": { "name": name, "labels": labels },
+        "spec": { "containers": [{
+            "name": name,
+            "image": name,
+            "ports": [{ "name": port_name, "containerPort": port }],
+        }] },
+    });
+    let pods = namespace.api::<Pod>();
+    let pod: Pod = serde_json::from_value(pod).unwrap();
+    pods.create(&PostParams::default(), &pod).await.unwrap();
+    let status = Patch::Merge(json!({ "status": {
+        "phase": "Running",
+        "podIP": "127.0.0.1",
+        "podIPs": [{ "ip": "127.0.0.1" }],
+        "conditions": [{ "type": "Ready", "status": "True" }],
+    } }));
+    let params = PatchParams::default();
+    pods.patch_status(&name, &params, &status).await.unwrap();
 }
 
 /// Watches all objects of a kind, and writes the status that `status` returns for each, if any.

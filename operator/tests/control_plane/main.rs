@@ -8,6 +8,7 @@ mod chart;
 mod control_plane;
 mod definition;
 mod drift;
+mod durability;
 mod embedded_operator;
 mod fake_kubelet;
 mod faults;

@@ -8,7 +8,7 @@ use model::Network;
 use model::endpoint::Numbering;
 use model::rates::Rates;
 use operator::build::build;
-use operator::crd::{ChatSystem, NumberingMode, OPERATOR_SETTINGS, TlsMode};
+use operator::crd::{ChatSystem, NumberingMode, OPERATOR_SETTINGS, Role, TlsMode};
 use operator::names::Component;
 use process::settings::{Api, Auth, Switch, Worker};
 use std::collections::BTreeMap;
@@ -257,11 +257,8 @@ fn a_secret_is_mounted_only_where_it_is_needed() {
         let signing_key = has("canary-canary-canary-canary-canary");
         assert_eq!(signing_key, admin_key, "{component:?}");
         let management = has("https://chat:canary@rabbitmq:15671");
-        assert_eq!(
-            management,
-            component == Component::Reconcile,
-            "{component:?}"
-        );
+        let readers = [Component::Reconcile, Component::Worker(Role::Messages)];
+        assert_eq!(management, readers.contains(&component), "{component:?}");
         let migration = has("mysql://migrate:canary@mysql/chat");
         assert_eq!(migration, component == Component::Migrate, "{component:?}");
         assert_eq!(

@@ -2,7 +2,7 @@
 //! Secret, and a setting contains its path. If a Secret contains the parts of a URL, or another
 //! Secret its password, the path is that of a directory with these parts.
 
-use crate::crd::{SECRETS_VOLUME, SecretKey};
+use crate::crd::{Role, SECRETS_VOLUME, SecretKey};
 use crate::names::Component;
 use crate::validate::System;
 use k8s_openapi::api::core::v1::{
@@ -40,7 +40,7 @@ impl<'a> File<'a> {
 }
 
 /// The files of a component. Only the API gets the admin key and the signing key, and only
-/// reconciliation the address of RabbitMQ's management API.
+/// reconciliation and the workers for messages the address of RabbitMQ's management API.
 fn files(system: &System, component: Component) -> Vec<File<'_>> {
     let spec = &system.spec;
     let mysql = match component {
@@ -95,8 +95,8 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
             ),
         ],
         // Reconciliation can explain gaps only after it has seen the queues idle, and the
-        // management API tells whether they are.
-        Component::Reconcile => {
+        // management API tells whether they are. The workers count the members of the queues there.
+        Component::Reconcile | Component::Worker(Role::Messages) => {
             let key = &spec.rabbitmq.management_url_secret_ref;
             vec![("CHAT_RABBITMQ_MANAGEMENT_URL", MANAGEMENT_URL, Some(key))]
         }

@@ -1,13 +1,12 @@
 //! A fake of the routes of the API that the operator uses for ChatApplications.
 
+use crate::fake_kubelet::create_ready_pod;
 use crate::namespace::TestNamespace;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
-use k8s_openapi::api::core::v1::Pod;
-use kube::api::{Patch, PatchParams, PostParams};
 use operator::names::Component;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -80,7 +79,7 @@ impl FakeChatApi {
             .route("/api/v1/applications/{token}/keys/{id}", delete(revoke_key))
             .with_state(self.clone());
         tasks.spawn(async move { axum::serve(listener, router).await.unwrap() });
-        create_pod(namespace, port).await;
+        create_ready_pod(namespace, Component::Api, "http", port).await;
     }
 
     pub(super) fn applications(&self) -> Vec<FakeApplication> {
@@ -122,34 +121,6 @@ impl FakeChatApi {
         let found = existing.find(|one| one.token == token);
         found.map(change).ok_or(StatusCode::NOT_FOUND)
     }
-}
-
-/// A pod of the API that a kubelet has reported as ready.
-async fn create_pod(namespace: &TestNamespace, port: u16) {
-    let labels = operator::build::selector("acme", Component::Api);
-    let labels: BTreeMap<_, _> = labels
-        .split(',')
-        .filter_map(|label| label.split_once('='))
-        .collect();
-    let pod = json!({
-        "metadata": { "name": "api", "labels": labels },
-        "spec": { "containers": [{
-            "name": "api",
-            "image": "api",
-            "ports": [{ "name": "http", "containerPort": port }],
-        }] },
-    });
-    let pods = namespace.api::<Pod>();
-    let pod: Pod = serde_json::from_value(pod).unwrap();
-    pods.create(&PostParams::default(), &pod).await.unwrap();
-    let status = Patch::Merge(json!({ "status": {
-        "phase": "Running",
-        "podIP": "127.0.0.1",
-        "podIPs": [{ "ip": "127.0.0.1" }],
-        "conditions": [{ "type": "Ready", "status": "True" }],
-    } }));
-    let params = PatchParams::default();
-    pods.patch_status("api", &params, &status).await.unwrap();
 }
 
 fn bearer(headers: &HeaderMap) -> &str {
