@@ -1,7 +1,7 @@
 //! The database is copied while messages are written, and restored from the copy, with the commands
-//! in docs/cluster.md. Messages in the copy can be read and found again, those that were only in a
-//! queue are stored, and numbers that were given out after the copy are not given out again. A
-//! database that comes back empty is mended by the commands in the status.
+//! in docs/cluster.md. Later messages come back, all of them or those before a chosen time, and no
+//! number is given out again. A database that comes back empty is mended by the commands in the
+//! status.
 
 use serde_json::json;
 use std::path::Path;
@@ -9,8 +9,9 @@ use std::process::Command;
 use std::time::Instant;
 use testkit::client::Client;
 use testkit::eventually::eventually;
-use testkit::kubernetes::{SOON, System};
+use testkit::kubernetes::{self, SOON, System};
 use testkit::repository::repository;
+use testkit::response::Response;
 use testkit::tour::{self, shell_blocks};
 
 pub(crate) const PAGE: &str = "docs/cluster.md";
@@ -76,45 +77,54 @@ pub(crate) async fn copy_and_restore(system: &System, [copy, restore]: [String; 
         create_in(&busy, "during the copy").await;
     }
     copying.await.expect("copying does not panic");
-    create("later").await;
+    let last = create("later").await;
     eventually(SOON, stored, |text| text.contains("later")).await;
-    set_minimum_of_workers(system, 0);
-    let is_removed = |pods: &Vec<String>| !pods.iter().any(|pod| pod.contains("worker-messages"));
-    eventually(SOON, async || system.pods(), is_removed).await;
-    let last = create("only in the queue").await;
 
     let started = Instant::now();
-    let [stop, migrate, start, reindex] = documented_commands(PAGE, "### With the operator");
+    let [stop, start] = documented_commands(PAGE, "### With the operator");
     let run = |commands: &str| tokio::task::block_in_place(|| run(commands, dir.path()));
-    run(&stop);
-    run(&restore);
-    run(&migrate);
-    set_minimum_of_workers(system, 1);
-    run(&start);
+    for commands in [&stop, &restore, &start] {
+        run(commands);
+    }
     system.wait_until_ready().await;
-    run(&reindex);
     println!(
         "found: writing was possible again after {:.0?}",
         started.elapsed()
     );
-
-    let restored = eventually(SOON, stored, |text| text.contains("only in the queue")).await;
+    system
+        .wait_for_condition("DatabaseWentBack", "Replayed")
+        .await;
+    let restored = stored().await;
     assert!(
-        restored.contains("copied") && !restored.contains("later"),
+        restored.contains("copied") && restored.contains("later"),
         "{restored}"
     );
-    let search = format!("{app}/messages/search?query=copied");
+    let search = format!("{app}/messages/search?query=later");
     let hits = async || client.read(&search).await.text;
-    eventually(SOON, hits, |text| text.contains("<em>copied</em>")).await;
+    eventually(SOON, hits, |text| text.contains("<em>later</em>")).await;
     assert!(create("new").await > last, "a number was given out twice");
+    eventually(SOON, stored, |text| text.contains("\"new\"")).await;
+
+    // The second restore ends before a mistake.
+    let until = now_in_rfc_3339();
+    let chat = format!("{chats}/1");
+    assert!(client.delete(&chat).await.status < 300);
+    let is_deleted = |read: &Response| read.status != 200;
+    client.get_until(&chat, is_deleted).await;
+    let [migrate, wait] = documented_commands(PAGE, "### With the operator, up to a chosen time");
+    let migrate = format!("UNTIL={until}\n{migrate}");
+    for commands in [&stop, &restore, &migrate, &wait, &start] {
+        run(commands);
+    }
+    system.wait_until_ready().await;
+    eventually(SOON, stored, |text| text.contains("\"new\"")).await;
+    eventually(SOON, hits, |text| text.contains("<em>later</em>")).await;
 }
 
-/// With a minimum of 0, the operator removes the last worker that stores messages once the queue is
-/// empty.
-fn set_minimum_of_workers(system: &System, minimum: u32) {
-    let scaling = json!({ "minReplicas": minimum, "scaleDownStabilizationSeconds": 0 });
-    let workers = json!({ "messages": { "autoscaling": scaling } });
-    system.patch(&json!({ "spec": { "workers": workers } }).to_string());
+fn now_in_rfc_3339() -> String {
+    let mut date = Command::new("date");
+    let time = kubernetes::run(date.args(["--utc", "+%FT%T.%3NZ"]), "");
+    time.expect("date prints the time").trim().to_owned()
 }
 
 /// The blocks of commands in the section of this page with this heading.
