@@ -17,7 +17,7 @@ use testkit::traffic::{new_application, send_traffic};
 use tokio::task::JoinSet;
 
 /// Alerts that cannot fire in this test, and why.
-const UNTESTED: [(&str, &str); 4] = [
+const UNTESTED: [(&str, &str); 7] = [
     ("ChatAuditStale", "it takes more than two hours"),
     (
         "ChatCountsDrift",
@@ -27,6 +27,12 @@ const UNTESTED: [(&str, &str); 4] = [
         "ChatIndexBehind",
         "only chat-standalone knows its oldest row that is not indexed yet",
     ),
+    ("ChatJournalFull", "the clients write too little"),
+    (
+        "ChatJournalTooShort",
+        "it would lose messages that other tests check",
+    ),
+    ("ChatQueueMembersMissing", "the broker has only one node"),
     (
         "ChatQueueStalled",
         "only chat-standalone exports the lengths of its queues",
@@ -55,6 +61,7 @@ async fn every_alert_fires_for_its_reason_and_clears_after_the_fix() {
     test.fail_migration_and_webhooks_and_restart_worker().await;
     test.revoke_rights_of_operator_and_stop_it().await;
     test.block_rollout().await;
+    test.restore_database().await;
 
     let untested = UNTESTED.map(|(alert, _)| alert.to_owned());
     println!(
@@ -74,14 +81,15 @@ async fn every_alert_fires_for_its_reason_and_clears_after_the_fix() {
 }
 
 /// Shortens the times of a rule, so that its alert fires and clears within minutes. Thresholds stay
-/// the same, except that reconciliation counts as late as soon as it is due, and commands after 30
-/// seconds.
+/// the same, except that reconciliation counts as late as soon as it is due, commands after 30
+/// seconds, and a loss in the database is reported for two minutes.
 fn shorten(rule: &mut Value) {
     if !rule["for"].is_null() {
         rule["for"] = format!("{}s", seconds(text(&rule["for"])) / 60).into();
     }
     let expression = text(&rule["expr"]).replace("> 600", "> 0");
     let expression = expression.replace("> 300", "> 30");
+    let expression = expression.replace("< 3600", "< 120");
     let mut parts = expression.split('[');
     let mut shortened = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -3,11 +3,13 @@
 
 use super::AlertTest;
 use crate::prometheus::install_operator;
+use crate::restore::{PAGE, documented_commands, run};
 use serde_json::{Value, json};
 use testkit::eventually::eventually;
 use testkit::http::http;
 use testkit::kubernetes::{NODES, SOON, VERSION, docker};
 use testkit::queues::{DEAD, Message};
+use testkit::response::Response;
 
 const WORKER: &str = "--selector=app.kubernetes.io/component=worker-chats";
 const OF_SYSTEM: &str = "--selector=app.kubernetes.io/instance=acme";
@@ -21,6 +23,7 @@ impl AlertTest {
         let clients = self.start_clients(4, 2);
         self.wait_until_firing(&[
             "ChatBatchesFail",
+            "ChatJournalNotChecked",
             "ChatReplicasMissing",
             "ChatRequestsFail",
             "ChatServerUnreachable",
@@ -287,6 +290,25 @@ impl AlertTest {
         self.system.set_version(&other);
         self.wait_until_firing(&["ChatVersionsMixed"]).await;
         self.system.set_version(VERSION);
+        self.wait_until_no_alert_fires().await;
+    }
+
+    /// Restores a copy that lacks the last message.
+    pub(super) async fn restore_database(&mut self) {
+        let [copy, restore] = documented_commands(PAGE, "## Backing up the database");
+        let [stop, start] = documented_commands(PAGE, "### With the operator");
+        let dir = tempfile::tempdir().expect("a directory can be created");
+        let run = |commands: &str| tokio::task::block_in_place(|| run(commands, dir.path()));
+        run(&copy);
+        let body = json!({ "content": "after the copy" });
+        let created = self.client.post(&self.messages, body).await.expect(201);
+        let stored = created.location();
+        let is_stored = |read: &Response| read.status == 200;
+        self.client.get_until(&stored, is_stored).await;
+        for commands in [stop, restore, start] {
+            run(&commands);
+        }
+        self.wait_until_firing(&["ChatDatabaseWentBack"]).await;
         self.wait_until_no_alert_fires().await;
     }
 }

@@ -440,3 +440,156 @@ tests:
       - {series: 'chat_build_info{cluster="other", namespace="chat", chatsystem="old", pod="a", version="0.2.0"}', values: '1x60'}
     alert_rule_test:
       - {eval_time: 45m, alertname: ChatVersionsMixed}
+
+  - name: ChatDatabaseWentBack fires for an hour after a worker has noticed a loss
+    interval: 1m
+    input_series:
+      - {series: 'chat_database_went_back_timestamp_seconds{namespace="chat", chatsystem="acme", pod="a"}', values: '0x9 600x70'}
+      - {series: 'chat_database_went_back_timestamp_seconds{namespace="chat", chatsystem="acme", pod="b"}', values: '0x80'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ChatDatabaseWentBack}
+      - {eval_time: 71m, alertname: ChatDatabaseWentBack}
+      - eval_time: 10m
+        alertname: ChatDatabaseWentBack
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: The database has lost commits
+              description: >-
+                The database of chat/acme went back in the last hour. Messages are replayed from the journal, but revoked keys and
+                removed members are back, and later keys, members and webhooks are gone.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatDatabaseWentBack.md
+  - name: ChatDatabaseWentBack stays quiet without a loss, and if a new worker reports an old one
+    interval: 1m
+    input_series:
+      - {series: 'chat_database_went_back_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0x90'}
+      - {series: 'chat_database_went_back_timestamp_seconds{namespace="chat", chatsystem="old"}', values: '_x70 60x20'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ChatDatabaseWentBack}
+      - {eval_time: 75m, alertname: ChatDatabaseWentBack}
+
+  - name: ChatJournalTooShort fires for an hour after entries were gone before their check
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_too_short_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0x9 600x70'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ChatJournalTooShort}
+      - {eval_time: 71m, alertname: ChatJournalTooShort}
+      - eval_time: 10m
+        alertname: ChatJournalTooShort
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: Accepted messages may be lost
+              description: >-
+                The journal of chat/acme did not reach back to the last entry that the database has checked. What lies between them
+                could not be replayed.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalTooShort.md
+  - name: ChatJournalTooShort stays quiet for a loss that was replayed completely
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_too_short_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0x20'}
+      - {series: 'chat_database_went_back_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0x9 600x10'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ChatJournalTooShort}
+
+  - name: ChatJournalNotChecked fires ten minutes after the last check
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0+60x5 300x20'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ChatJournalNotChecked}
+      - eval_time: 17m
+        alertname: ChatJournalNotChecked
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: The journal is not being checked
+              description: >-
+                The check of the journal of chat/acme is more than 5 minutes behind. Until it catches up, messages that the database has
+                lost are missing.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalNotChecked.md
+  - name: ChatJournalNotChecked fires if a running system has no workers for messages
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="acme"}', values: '0+60x5 stale'}
+      - {series: 'chat_build_info{namespace="chat", chatsystem="acme", component="api"}', values: '1x30'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ChatJournalNotChecked}
+      - eval_time: 17m
+        alertname: ChatJournalNotChecked
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: The journal is not being checked
+              description: >-
+                The check of the journal of chat/acme is more than 5 minutes behind. Until it catches up, messages that the database has
+                lost are missing.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalNotChecked.md
+  - name: ChatJournalNotChecked stays quiet while one worker checks, during a short replay, without pods, and without a journal
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="acme", pod="a"}', values: '0+60x30'}
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="acme", pod="b"}', values: '0x30'}
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="restored"}', values: '0+60x15 60x3 1200+60x10'}
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="hibernating"}', values: '0+60x5 stale'}
+      - {series: 'chat_journal_checked_timestamp_seconds{namespace="chat", chatsystem="off"}', values: '0+60x5 stale'}
+      - {series: 'chat_build_info{namespace="chat", chatsystem="off", component="worker-messages"}', values: '1x30'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: ChatJournalNotChecked}
+      - {eval_time: 25m, alertname: ChatJournalNotChecked}
+
+  - name: ChatJournalFull fires if the reach keeps shrinking below the age limit
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="acme"}', values: '90000x60'}
+      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="acme"}', values: '45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4 45000+60x4'}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: ChatJournalFull}
+      - eval_time: 45m
+        alertname: ChatJournalFull
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: The journal is too small for its age limit
+              description: >-
+                Because of its size limit, the journal of chat/acme covers only 50% of its age limit. Restoring an older backup would
+                lose messages.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalFull.md
+  - name: ChatJournalFull stays quiet for a new journal, one at its age limit, and one that was replaced
+    interval: 1m
+    input_series:
+      - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="acme"}', values: '90000x60'}
+      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="acme"}', values: '0+60x60'}
+      - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="old"}', values: '90000x60'}
+      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="old"}', values: '90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4'}
+      - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="replaced"}', values: '90000x60'}
+      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="replaced"}', values: '9000+60x9 0+60x50'}
+    alert_rule_test:
+      - {eval_time: 45m, alertname: ChatJournalFull}
+
+  - name: ChatQueueMembersMissing fires for a queue that stays on one of three nodes
+    interval: 1m
+    input_series:
+      - {series: 'chat_queue_missing_members{namespace="chat", chatsystem="acme", queue="chat.messages", pod="a"}', values: '2x30'}
+      - {series: 'chat_queue_missing_members{namespace="chat", chatsystem="acme", queue="chat.messages", pod="b"}', values: '2x30'}
+      - {series: 'chat_queue_missing_members{namespace="chat", chatsystem="acme", queue="chat.chats", pod="a"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: ChatQueueMembersMissing}
+      - eval_time: 16m
+        alertname: ChatQueueMembersMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: chat.messages, namespace: chat, chatsystem: acme}
+            exp_annotations:
+              summary: A queue is not fully replicated
+              description: >-
+                chat.messages of chat/acme has fewer members than RabbitMQ's cluster could give it (2 missing). Losing one node can stop
+                it or lose its messages.
+              runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatQueueMembersMissing.md
+  - name: ChatQueueMembersMissing stays quiet if members are added soon
+    interval: 1m
+    input_series:
+      - {series: 'chat_queue_missing_members{namespace="chat", chatsystem="acme", queue="chat.messages"}', values: '2x9 0x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ChatQueueMembersMissing}
+      - {eval_time: 20m, alertname: ChatQueueMembersMissing}

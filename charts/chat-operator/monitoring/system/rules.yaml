@@ -52,6 +52,14 @@ groups:
           / (sum by (cluster, namespace, chatsystem, queue) (rate(chat_batches_total[5m])) > 0)
       - record: namespace_chatsystem_outcome:chat_index_writes:rate5m
         expr: sum by (cluster, namespace, chatsystem, outcome) (rate(chat_index_writes_total[5m]))
+      # How far back the journal reaches, as a share of its age limit.
+      - record: namespace_chatsystem:chat_journal_reach:ratio
+        expr: |
+          max by (cluster, namespace, chatsystem) (chat_journal_reach_seconds)
+          / max by (cluster, namespace, chatsystem) (chat_journal_max_age_seconds)
+      # The database is known to contain what was journaled this long ago.
+      - record: namespace_chatsystem:chat_journal_unchecked_seconds:min
+        expr: time() - max by (cluster, namespace, chatsystem) (chat_journal_checked_timestamp_seconds)
 
   - name: chatsystem.alerts
     rules:
@@ -182,6 +190,66 @@ groups:
             The audit of {{ $labels.namespace }}/{{ $labels.chatsystem }} found wrong counts ({{ $value | humanize }} in
             the last 2 hours). This is a bug.
           runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatCountsDrift.md
+      # The replay needs no help, but revoked keys are valid again until a person revokes them.
+      - alert: ChatDatabaseWentBack
+        expr: time() - max by (cluster, namespace, chatsystem) (chat_database_went_back_timestamp_seconds > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: The database has lost commits
+          description: >-
+            The database of {{ $labels.namespace }}/{{ $labels.chatsystem }} went back in the last hour. Messages are
+            replayed from the journal, but revoked keys and removed members are back, and later keys, members and webhooks
+            are gone.
+          runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatDatabaseWentBack.md
+      - alert: ChatJournalTooShort
+        expr: time() - max by (cluster, namespace, chatsystem) (chat_journal_too_short_timestamp_seconds > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: Accepted messages may be lost
+          description: >-
+            The journal of {{ $labels.namespace }}/{{ $labels.chatsystem }} did not reach back to the last entry that the
+            database has checked. What lies between them could not be replayed.
+          runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalTooShort.md
+      # The second part is for a running system that has lost its workers for messages, and with them the metric.
+      - alert: ChatJournalNotChecked
+        expr: |
+          namespace_chatsystem:chat_journal_unchecked_seconds:min > 300
+          or
+          time() - max by (cluster, namespace, chatsystem) (max_over_time(chat_journal_checked_timestamp_seconds[1h])) > 300
+            and on (cluster, namespace, chatsystem) chat_build_info
+            unless on (cluster, namespace, chatsystem) chat_build_info{component="worker-messages"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal is not being checked
+          description: >-
+            The check of the journal of {{ $labels.namespace }}/{{ $labels.chatsystem }} is more than 5 minutes behind.
+            Until it catches up, messages that the database has lost are missing.
+          runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalNotChecked.md
+      # A new journal is short, too, but its reach only grows. It shrinks whenever RabbitMQ removes a segment. A single drop
+      # can come from a new worker or a new journal.
+      - alert: ChatJournalFull
+        expr: |
+          namespace_chatsystem:chat_journal_reach:ratio < 0.9
+          and resets(namespace_chatsystem:chat_journal_reach:ratio[12h]) > 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal is too small for its age limit
+          description: >-
+            Because of its size limit, the journal of {{ $labels.namespace }}/{{ $labels.chatsystem }} covers only
+            {{ $value | humanizePercentage }} of its age limit. Restoring an older backup would lose messages.
+          runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalFull.md
+      - alert: ChatQueueMembersMissing
+        expr: max by (cluster, namespace, chatsystem, queue) (chat_queue_missing_members) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue is not fully replicated
+          description: >-
+            {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.chatsystem }} has fewer members than RabbitMQ's
+            cluster could give it ({{ $value | humanize }} missing). Losing one node can stop it or lose its messages.
+          runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatQueueMembersMissing.md
       - alert: ChatFilesRunOut
         expr: process_open_fds{chatsystem!=""} / process_max_fds{chatsystem!=""} > 0.8
         for: 10m
