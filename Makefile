@@ -56,6 +56,7 @@ test-as-root: ## run all tests with sudo, skipping nothing: installs Debian pack
 
 test-long: programs ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
 	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test programs -- campaigns
+	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test ports -- campaigns
 	MUTATIONS=1000 KILL_EVERY=1 tests/scripts/offline/control-plane $(TEST) --test control_plane -- mutate kill
 
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops

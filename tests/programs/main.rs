@@ -21,6 +21,7 @@ mod naughty;
 mod openapi;
 mod prometheus;
 mod readme;
+mod redis_cluster;
 mod restart;
 mod restore;
 mod skips;

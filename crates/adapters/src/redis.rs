@@ -2,33 +2,51 @@
 //!
 //! Redis holds only disposable data. If it is deleted or replaced by an older copy, some numbers
 //! become gaps and the store is read more often, but no number is assigned twice. The data is
-//! accessed by scripts, and all keys of a script share a hash tag, so that a script runs on one
-//! node.
+//! accessed by scripts, and each runs on one node: a single server, the primary that Sentinels
+//! name, or the primary of a shard in cluster mode.
 
 mod applications;
 mod connection;
+mod discovery;
+mod errors;
 mod limiter;
 mod numbers;
+mod primaries;
+mod readiness;
+mod routing;
 mod script;
+mod sentinels;
+mod tags;
+mod topology;
+mod url;
 
 pub use applications::CachedApplications;
 pub use limiter::RedisLimiter;
 pub use numbers::RedisNumbers;
 
 use crate::identity::Identity;
-use connection::Connection;
+use ::redis::FromRedisValue;
+use connection::Request;
+use futures::future::try_join_all;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
 use model::{InvalidValue, Scope, Uid};
-use script::Script;
+use primaries::Primaries;
+use routing::Repeat;
 use std::fmt::{self, Display};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use tags::Tag;
+use url::RedisUrl;
 
-/// A Redis server, and the prefix of the keys that this program uses. Clones share the connection.
+/// The name of this server in errors and readiness reports.
+const PART: &str = "redis";
+const KEYS_PER_SCAN: u32 = 1_000;
+
+/// Redis with all its nodes, and the prefix of this program's keys. Clones share the connections.
 #[derive(Clone)]
 pub struct RedisServer {
-    connection: Arc<Connection>,
+    primaries: Arc<Primaries>,
     prefix: Arc<str>,
     identity: Option<Identity>,
     permissions_checked: Arc<AtomicBool>,
@@ -37,23 +55,25 @@ pub struct RedisServer {
 impl RedisServer {
     /// Connects on first use, and reconnects after a loss. All keys start with `prefix` and a
     /// colon. `Invalid` for an unusable address, for one without TLS unless `trust.plaintext`
-    /// allows it, and for a prefix that is empty or contains braces or spaces.
+    /// allows it, and for a prefix that is empty or contains spaces, braces or wildcards.
     pub fn open(endpoint: &Endpoint, prefix: &str) -> Result<Self> {
         let valid = !prefix.is_empty()
             && prefix
                 .bytes()
-                .all(|byte| byte.is_ascii_graphic() && !b"{}".contains(&byte));
+                .all(|byte| byte.is_ascii_graphic() && !br"{}*?[\".contains(&byte));
         if !valid {
             return Err(Error::invalid(
                 "prefix of the keys in Redis",
                 InvalidValue::new(
-                    "it is empty or contains spaces or braces",
+                    "it is empty or contains spaces, braces or wildcards",
                     "use letters and digits",
                 ),
             ));
         }
+        let url = RedisUrl::parse(endpoint);
+        let url = url.map_err(|problem| Error::invalid("CHAT_REDIS_URL", problem))?;
         Ok(Self {
-            connection: Arc::new(Connection::new(endpoint)?),
+            primaries: Primaries::new(url),
             prefix: prefix.into(),
             identity: None,
             permissions_checked: Arc::default(),
@@ -67,6 +87,40 @@ impl RedisServer {
         Self { identity, ..self }
     }
 
+    /// Deletes all keys with the prefix, on all primaries. Keys that are written or moved meanwhile
+    /// may remain.
+    pub async fn delete_keys(&self) -> Result<()> {
+        let prefix = self.key_prefix()?;
+        self.primaries.discover().await;
+        let topology = self.primaries.topology().await?;
+        for primary in topology.primaries() {
+            let mut cursor = 0_u64;
+            loop {
+                let mut scan = ::redis::cmd("SCAN");
+                scan.arg(cursor).arg("COUNT").arg(KEYS_PER_SCAN);
+                scan.arg("MATCH").arg(format!("{prefix}*"));
+                let page = primary.read(&scan).await;
+                let failed = |error| Error::unavailable(PART, errors::describe(primary, &error));
+                let (next, keys): (u64, Vec<String>) = page.map_err(failed)?;
+                let keys = keys.iter().filter_map(|key| key.strip_prefix(&prefix));
+                let deletions: Vec<_> = keys.map(|key| self.run::<()>("DEL", key)).collect();
+                try_join_all(deletions).await?;
+                if next == 0 {
+                    break;
+                }
+                cursor = next;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a command whose only argument is a key. It may take effect twice.
+    async fn run<T: FromRedisValue>(&self, name: &str, key: &str) -> Result<T> {
+        let mut command = ::redis::cmd(name);
+        let request = Request::new(command.arg(self.key_prefix()? + key));
+        routing::send(&self.primaries, key, request, Repeat::Once).await
+    }
+
     /// What all keys start with, including the last colon. The functions that name keys leave it
     /// out.
     fn key_prefix(&self) -> Result<String> {
@@ -76,78 +130,29 @@ impl RedisServer {
         })
     }
 
-    /// `Ok` if this server can assign numbers: it responds, does not evict keys when its memory is
-    /// full, and allows scripts to read its `run_id`.
-    pub async fn ready(&self) -> Result<()> {
-        const EVICTS: &str =
-            "it evicts keys when its memory is full; set its maxmemory-policy to noeviction";
-        const NO_RUN_ID: &str = "scripts cannot read its run_id with INFO; allow this account to run INFO, or set \
-                                 CHAT_NUMBERING=mysql";
-        self.key_prefix()?;
-        let mut info = ::redis::cmd("INFO");
-        let memory: String = self.connection.read(info.arg("memory")).await?;
-        let policy = memory
-            .lines()
-            .find_map(|line| line.strip_prefix("maxmemory_policy:"));
-        if policy.is_some_and(|policy| policy.trim() != "noeviction") {
-            return Err(self.unavailable(EVICTS));
-        }
-        if let Err(error) = FENCING_TOKEN.call().run::<String>(self).await {
-            return Err(self.unavailable(&format!("{NO_RUN_ID} ({error})")));
-        }
-        if !self.permissions_checked.swap(true, Ordering::Relaxed) && self.may_flush().await {
-            tracing::warn!(
-                server = self.connection.address(),
-                "this account may run FLUSHALL, which would leave gaps in the numbers; revoke this permission"
-            );
-        }
-        Ok(())
-    }
-
-    /// Whether this account may run FLUSHALL; `false` if that is unknown.
-    async fn may_flush(&self) -> bool {
-        let mut whoami = ::redis::cmd("ACL");
-        let Ok(account) = self.connection.read::<String>(whoami.arg("WHOAMI")).await else {
-            return false;
-        };
-        let mut dry_run = ::redis::cmd("ACL");
-        dry_run.arg("DRYRUN").arg(account).arg("FLUSHALL");
-        let result = self.connection.read::<String>(&dry_run).await;
-        result.is_ok_and(|result| result == "OK")
-    }
-
-    fn unavailable(&self, why: &str) -> Error {
-        Error::unavailable(PART, format!("{}: {why}", self.connection.address()))
-    }
-
     /// The key of the current number block of `scope`. The same record also contains whether the
     /// chat exists.
     fn sequence_key(&self, scope: Scope) -> String {
-        format!("seq:{{{}}}", tag(scope))
+        format!("seq:{}:{}", Tag::of_scope(scope), parent(scope))
     }
 
     fn claim_key(&self, scope: Scope, uid: Uid) -> String {
-        format!("claim:{{{}}}:{uid}", tag(scope))
+        format!("claim:{}:{}:{uid}", Tag::of_scope(scope), parent(scope))
     }
 
-    /// The buckets of one `key` are in one slot of a cluster.
+    /// The buckets of one `key` have the same tag.
     fn bucket_key(&self, key: &str, name: &str) -> String {
-        format!("limit:{{{key}}}:{name}")
+        format!("limit:{}:{key}:{name}", Tag::of_name(key))
     }
 
     /// `name` identifies an application. It is not the token, which can be a secret.
     fn application_key(&self, name: &str) -> String {
-        format!("application:{name}")
+        format!("application:{}:{name}", Tag::of_name(name))
     }
 }
 
-/// The name of this server in errors and readiness reports.
-const PART: &str = "redis";
-
-static FENCING_TOKEN: LazyLock<Script> = LazyLock::new(|| Script::fenced("return fencing_token"));
-
-/// The hash tag that all keys of one script share, so that they are on one node of a Redis cluster.
-fn tag(scope: Scope) -> impl Display {
+/// The application or the chat of a scope.
+fn parent(scope: Scope) -> impl Display {
     fmt::from_fn(move |f| match scope {
         Scope::Chats(app) => write!(f, "{}", app.get()),
         Scope::Messages(chat) | Scope::Revs(chat) => {

@@ -48,6 +48,11 @@ pub(crate) struct Store {
 }
 
 impl Store {
+    /// The token of a new application.
+    pub(crate) async fn new_token(&self) -> Token {
+        Tenant::new(self).await.token
+    }
+
     pub(crate) fn of(store: impl ports::Store + ApplicationRecords + Writer + 'static) -> Self {
         let store = Arc::new(store);
         Self {

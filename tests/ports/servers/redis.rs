@@ -2,13 +2,17 @@
 //! when Redis fails.
 
 mod applications;
+mod campaigns;
+mod cluster;
 mod faults;
 mod limiter;
 mod numbers;
 mod private_redis;
 mod replica;
 mod requirements;
+mod sentinel;
 mod server;
+mod takers;
 
 use adapters::redis::RedisServer;
 use model::endpoint::{Endpoint, Trust};

@@ -18,7 +18,8 @@ mod cached_application;
 
 use super::RedisServer;
 use super::script::Script;
-use crate::batcher::{Batcher, group};
+use super::tags::{Tag, TagBatcher};
+use crate::batcher::group;
 use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -57,7 +58,7 @@ static INVALIDATE: LazyLock<Script> =
 pub struct CachedApplications {
     server: RedisServer,
     /// Looks applications up in Redis. The result is `None` if Redis is unavailable.
-    lookups: Batcher<Token, Option<CacheResponse>>,
+    lookups: TagBatcher<Token, Option<CacheResponse>>,
     /// The entries that Redis has returned, and until when they are valid.
     copies: Mutex<HashMap<Token, (Instant, ApplicationRecord)>>,
     inner: Arc<dyn ApplicationRecords>,
@@ -76,8 +77,10 @@ impl CachedApplications {
     pub fn new(server: RedisServer, inner: Arc<dyn ApplicationRecords>) -> Self {
         let connection = server.clone();
         Self {
+            lookups: TagBatcher::new(server.clone(), move |tokens| {
+                look_up(connection.clone(), tokens)
+            }),
             server,
-            lookups: Batcher::new(move |tokens| look_up(connection.clone(), tokens)),
             copies: Mutex::default(),
             inner,
         }
@@ -85,8 +88,11 @@ impl CachedApplications {
 }
 
 fn key(server: &RedisServer, token: Token) -> String {
-    let hash = Sha256::digest(token.as_str());
-    server.application_key(&URL_SAFE_NO_PAD.encode(&hash[..16]))
+    server.application_key(&name(token))
+}
+
+fn name(token: Token) -> String {
+    URL_SAFE_NO_PAD.encode(&Sha256::digest(token.as_str())[..16])
 }
 
 /// Looks up all applications in one call. Returns a response for each, in their order.
@@ -122,7 +128,8 @@ impl ApplicationRecords for CachedApplications {
         {
             return Ok(Some(copy.clone()));
         }
-        let Some(response) = self.lookups.submit(token, 0).await.flatten() else {
+        let tag = Tag::of_name(&name(token));
+        let Some(response) = self.lookups.submit(tag, token).await.flatten() else {
             return self.inner.find(token).await;
         };
         let CacheResponse {

@@ -7,7 +7,8 @@
 
 use super::RedisServer;
 use super::script::Script;
-use crate::batcher::{Batcher, group};
+use super::tags::{Tag, TagBatcher};
+use crate::batcher::group;
 use crate::memory::limiter::MemoryLimiter;
 use async_trait::async_trait;
 use model::Millis;
@@ -31,7 +32,7 @@ static TAKE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("limit
 pub struct RedisLimiter {
     server: RedisServer,
     /// The result is `None` if Redis is unavailable.
-    batches: Batcher<Request, Option<Vec<ScriptVerdict>>>,
+    batches: TagBatcher<Request, Option<Vec<ScriptVerdict>>>,
     /// The buckets of each key, by name.
     known: Mutex<HashMap<String, BTreeMap<String, KnownBucket>>>,
     /// Used while Redis is unavailable.
@@ -73,8 +74,10 @@ impl RedisLimiter {
     pub fn new(server: RedisServer, replicas: u32) -> Self {
         let connection = server.clone();
         Self {
+            batches: TagBatcher::new(server.clone(), move |requests| {
+                take(connection.clone(), requests)
+            }),
             server,
-            batches: Batcher::new(move |requests| take(connection.clone(), requests)),
             known: Mutex::default(),
             local: MemoryLimiter::default(),
             replicas: replicas.max(1),
@@ -196,8 +199,13 @@ impl Limiter for RedisLimiter {
             },
             buckets: self.collect_uncounted(key, rates),
         };
-        let Some(verdicts) = self.batches.submit(request, 0).await.flatten() else {
-            self.known.lock().clear();
+        let Some(verdicts) = self
+            .batches
+            .submit(Tag::of_name(key), request)
+            .await
+            .flatten()
+        else {
+            self.known.lock().remove(key);
             let share = |(name, rate): &(_, Rate)| (*name, rate.shared_by(self.replicas));
             let shares: Vec<_> = rates.iter().map(share).collect();
             return self.local.take_each(key, &shares, now).await;

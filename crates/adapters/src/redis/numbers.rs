@@ -6,8 +6,9 @@
 mod answer;
 
 use super::script::Script;
+use super::tags::{Tag, TagBatcher};
 use super::{PART, RedisServer};
-use crate::batcher::{Batcher, group};
+use crate::batcher::group;
 use crate::reserver::Reserver;
 use answer::{Answer, Lease};
 use async_trait::async_trait;
@@ -53,10 +54,10 @@ static MARK: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbe
 /// by Redis's clock; `IdempotencyClaim::now` is ignored.
 pub struct RedisNumbers {
     shared: Arc<Shared>,
-    allocations: Batcher<(Scope, Option<IdempotencyClaim>), Result<Answer>>,
+    allocations: TagBatcher<(Scope, Option<IdempotencyClaim>), Result<Answer>>,
     /// Records how the publishes of claims ended: the key of the claim, its new state and its
     /// number.
-    settlements: Batcher<(String, &'static str, Number), ()>,
+    settlements: TagBatcher<(String, &'static str, Number), ()>,
     /// Reservations and settlements in progress.
     tasks: TaskTracker,
     turns: Turns<Scope>,
@@ -82,7 +83,7 @@ impl RedisNumbers {
     ) -> Self {
         let deadline = publish_deadline.as_millis();
         let shared = Arc::new(Shared {
-            server,
+            server: server.clone(),
             reserver: Reserver::new(sequences.clone()),
             sequences,
             block,
@@ -91,11 +92,11 @@ impl RedisNumbers {
         let (allocating, settling) = (shared.clone(), shared.clone());
         Self {
             shared,
-            allocations: Batcher::new(move |requests| {
+            allocations: TagBatcher::new(server.clone(), move |requests| {
                 let shared = allocating.clone();
                 async move { shared.allocate(requests).await }
             }),
-            settlements: Batcher::new(move |settlements| {
+            settlements: TagBatcher::new(server, move |settlements| {
                 let shared = settling.clone();
                 async move { shared.settle(settlements).await }
             }),
@@ -105,7 +106,10 @@ impl RedisNumbers {
     }
 
     async fn allocate(&self, scope: Scope, claim: Option<IdempotencyClaim>) -> Result<Answer> {
-        let answer = self.allocations.submit((scope, claim), 0).await;
+        let answer = self
+            .allocations
+            .submit(Tag::of_scope(scope), (scope, claim))
+            .await;
         answer.unwrap_or_else(|| {
             Err(Error::internal(
                 "the call that takes numbers ended without a result",
@@ -125,7 +129,9 @@ impl RedisNumbers {
         let settlements = self.settlements.clone();
         self.tasks.spawn(async move {
             // Without a result, the task that settles has logged the reason.
-            let _ = settlements.submit((claim, state, number), 0).await;
+            let _ = settlements
+                .submit(Tag::of_scope(scope), (claim, state, number))
+                .await;
         })
     }
 
@@ -302,9 +308,7 @@ impl Numbers for RedisNumbers {
 
     async fn is_claimed(&self, scope: Scope, uid: Uid) -> Result<bool> {
         let server = &self.shared.server;
-        let mut get = ::redis::cmd("GET");
-        get.arg(server.key_prefix()? + &server.claim_key(scope, uid));
-        let record: Option<String> = server.connection.read(&get).await?;
+        let record: Option<String> = server.run("GET", &server.claim_key(scope, uid)).await?;
         Ok(record.is_some())
     }
 

@@ -1,14 +1,22 @@
 //! Lua scripts that run inside Redis, and how they are called.
 
 use super::RedisServer;
-use ::redis::{FromRedisValue, ScriptInvocation, ToRedisArgs};
+use super::connection::Request;
+use super::routing::{Repeat, send};
+use ::redis::{FromRedisValue, ToRedisArgs};
 use model::error::Result;
 
-pub(super) struct Script(::redis::Script);
+pub(super) struct Script {
+    code: String,
+    hash: String,
+}
 
 impl Script {
     pub(super) fn new(code: &str) -> Self {
-        Self(::redis::Script::new(code))
+        Self {
+            code: code.to_owned(),
+            hash: ::redis::Script::new(code).get_hash().to_owned(),
+        }
     }
 
     /// A script with the variable `fencing_token`.
@@ -18,17 +26,17 @@ impl Script {
 
     pub(super) fn call(&self) -> Call<'_> {
         Call {
-            script: &self.0,
+            script: self,
             keys: Vec::new(),
             arguments: Vec::new(),
         }
     }
 }
 
-/// A script with its keys and arguments.
+/// A script with its keys and arguments. It runs on the primary of its first key.
 pub(super) struct Call<'a> {
-    script: &'a ::redis::Script,
-    /// Without the prefix.
+    script: &'a Script,
+    /// Without the prefix, which has no influence on their slot.
     keys: Vec<String>,
     arguments: Vec<Vec<u8>>,
 }
@@ -47,34 +55,40 @@ impl Call<'_> {
     /// Runs the script, and repeats it once if the connection was lost, so that a restart of Redis
     /// causes no error. Only for scripts that may take effect twice.
     pub(super) async fn run<T: FromRedisValue>(&self, server: &RedisServer) -> Result<T> {
-        server.connection.run(true, &self.invocation(server)?).await
+        self.send(server, Repeat::Once).await
     }
 
-    /// Runs the script without ever sending it twice.
+    /// Runs the script at most once.
     pub(super) async fn run_once<T: FromRedisValue>(&self, server: &RedisServer) -> Result<T> {
-        server
-            .connection
-            .run(false, &self.invocation(server)?)
-            .await
+        self.send(server, Repeat::Never).await
     }
 
-    /// Like `run`, for optional calls. `None` if Redis is unavailable, without a delay if that is
-    /// already known.
+    /// Like `run`, for optional calls. `None` if the node is unavailable, without a delay if that
+    /// is already known.
     pub(super) async fn try_run<T: FromRedisValue>(&self, server: &RedisServer) -> Option<T> {
-        if server.connection.allows_optional_call() {
+        if server.primaries.allows_optional_call(self.first_key()) {
             self.run(server).await.ok()
         } else {
             None
         }
     }
 
-    fn invocation(&self, server: &RedisServer) -> Result<ScriptInvocation<'_>> {
+    async fn send<T: FromRedisValue>(&self, server: &RedisServer, repeat: Repeat) -> Result<T> {
+        let mut command = ::redis::cmd("EVALSHA");
+        command.arg(&self.script.hash).arg(self.keys.len());
         let prefix = server.key_prefix()?;
-        let mut invocation = self.script.prepare_invoke();
         for key in &self.keys {
-            invocation.key([prefix.as_str(), key].concat());
+            command.arg([prefix.as_str(), key].concat());
         }
-        invocation.arg(&self.arguments);
-        Ok(invocation)
+        command.arg(&self.arguments);
+        let request = Request {
+            script: Some(&self.script.code),
+            ..Request::new(&command)
+        };
+        send(&server.primaries, self.first_key(), request, repeat).await
+    }
+
+    fn first_key(&self) -> &str {
+        self.keys.first().map_or("", String::as_str)
     }
 }

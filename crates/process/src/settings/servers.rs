@@ -29,8 +29,9 @@ pub struct ServerSettings {
     #[arg(long = "rabbitmq-management-url-file", env = "CHAT_RABBITMQ_MANAGEMENT_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_MANAGEMENT_URL", value_parser = parse::management_url)]
     rabbitmq_management_url: SecretString,
-    /// Redis 7 or later, or Valkey: numbers, idempotency keys, rate limits. Required unless
-    /// CHAT_NUMBERING=mysql. Its data can be deleted at any time.
+    /// Redis 7 or later, or Valkey: numbers, idempotency keys, rate limits. One server, nodes in
+    /// cluster mode, or Sentinels with ?sentinel_master=NAME. Required unless CHAT_NUMBERING=mysql.
+    /// Its data can be deleted at any time.
     #[arg(long = "redis-url-file", env = "CHAT_REDIS_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_REDIS_URL", value_parser = parse::url)]
     redis_url: SecretString,

@@ -1,21 +1,12 @@
 //! Conformance tests of `CachedApplications`.
 
 use super::private_redis::PrivateRedis;
+use super::takers::sqlite;
 use super::{Shared, endpoint};
 use crate::conformance::{self, Store};
 use adapters::redis::{CachedApplications, RedisServer};
-use adapters::sql::{SqlStore, open_sqlite};
 use ports::ApplicationRecords;
 use std::sync::Arc;
-use tempfile::TempDir;
-
-async fn sqlite() -> (SqlStore, TempDir) {
-    let dir = tempfile::tempdir().expect("a directory");
-    let store = open_sqlite(&dir.path().join("chat.db"), None)
-        .await
-        .expect("a new store");
-    (store, dir)
-}
 
 type Wrap = Box<dyn Fn(Arc<dyn ApplicationRecords>) -> Arc<dyn ApplicationRecords> + Send + Sync>;
 

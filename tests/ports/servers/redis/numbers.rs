@@ -250,7 +250,7 @@ async fn a_record_is_small_enough_for_the_compact_form() {
     let app = AppId::from_random(rand::random());
     take(&numbers, Scope::Chats(app)).await;
     let client = redis::Client::open(shared.url.as_str()).unwrap();
-    let key = format!("{}:seq:{{{}}}", shared.prefix, app.get());
+    let key = format!("{}:seq:{{{}}}:{}", shared.prefix, app.get() % 64, app.get());
     let mut encoding = redis::cmd("OBJECT");
     encoding.arg("ENCODING").arg(key);
     let encoding: String = encoding

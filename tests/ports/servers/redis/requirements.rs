@@ -1,5 +1,4 @@
-//! What the adapters need from a Redis server: the rights of the documented account are enough, and
-//! in a cluster all keys of a script are on the same node.
+//! What the adapters need from a Redis server: the rights of the documented account are enough.
 
 use super::endpoint;
 use super::private_redis::PrivateRedis;
@@ -10,7 +9,9 @@ use model::rates::Rate;
 use model::{AppId, ChatKey, Fingerprint, Millis, Number, Scope, State, Uid};
 use ports::{ApplicationRecords, IdempotencyClaim, Limiter, NumberGrant, Numbers};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use testkit::private_server::PrivateServer;
+use testkit::replicated::redis::run;
 
 /// Repeats the call while the claim is in flight, because settling it does not wait for Redis.
 async fn take(numbers: &RedisNumbers, scope: Scope, claim: IdempotencyClaim) -> NumberGrant {
@@ -25,7 +26,7 @@ async fn take(numbers: &RedisNumbers, scope: Scope, claim: IdempotencyClaim) -> 
 
 /// Uses everything that is stored in Redis: numbers with claims, rate limits and cached
 /// applications.
-async fn use_everything(server: &RedisServer) {
+pub(super) async fn use_everything(server: &RedisServer) {
     let dir = tempfile::tempdir().expect("a directory");
     let store = open_sqlite(&dir.path().join("chat.db"), None)
         .await
@@ -86,20 +87,26 @@ async fn use_everything(server: &RedisServer) {
     store.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_documented_account_has_every_required_permission() {
+/// Creates the account `name` as the documentation says, with the password `secret`.
+pub(super) async fn create_documented_account(servers: &[PrivateServer], name: &str) {
     const DOCUMENT: &str = include_str!("../../../../docs/security.md");
-    let Some(redis) = PrivateRedis::start().await else {
-        return;
-    };
-    let account = DOCUMENT
-        .lines()
-        .find(|line| line.starts_with("ACL SETUSER chat "));
+    let start = format!("ACL SETUSER {name} ");
+    let account = DOCUMENT.lines().find(|line| line.starts_with(&start));
     let account = account
         .expect("the account is documented")
         .replace("PASSWORD", "secret");
     let words: Vec<&str> = account.split(' ').collect();
-    redis.command(&words).unwrap();
+    for server in servers {
+        run(server, &words).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_documented_account_has_every_required_permission() {
+    let Some(redis) = PrivateRedis::start().await else {
+        return;
+    };
+    create_documented_account(std::slice::from_ref(&*redis), "chat").await;
     let url = redis.url().replace("redis://", "redis://chat:secret@");
     let server = RedisServer::open(&endpoint(&url), "chat").unwrap();
     server.ready().await.unwrap();
@@ -113,21 +120,4 @@ async fn the_documented_account_has_every_required_permission() {
         verdict.limit, 5,
         "the account has no access to other keys, so the local share applies"
     );
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_keys_of_each_script_are_on_one_node_of_a_cluster() {
-    let Some(redis) = PrivateRedis::start_with(&["--cluster-enabled", "yes"]).await else {
-        return;
-    };
-    redis
-        .command(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"])
-        .unwrap();
-    let server = redis.open();
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while redis.command(&["SET", "slots", "served"]).is_err() {
-        assert!(Instant::now() < deadline);
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    use_everything(&server).await;
 }

@@ -15,7 +15,7 @@ fn refusal(endpoint: &Endpoint) -> String {
     }
 }
 
-async fn not_ready(server: RedisServer) -> String {
+pub(super) async fn not_ready(server: RedisServer) -> String {
     let error = server
         .ready()
         .await
@@ -61,6 +61,11 @@ fn addresses_that_are_not_of_redis_are_refused() {
         "redis://:secret@h:port",
         // With this fragment the driver would trust any certificate.
         "rediss://h:6379/#insecure",
+        "redis://:secret@a:1,b:port",
+        "redis://a:1,",
+        "redis://h?sentinel_master=",
+        "redis://h?sentinel_password=secret",
+        "redis://h?sentinel_master=chat&password=secret",
     ] {
         let why = refusal(&endpoint(url));
         assert!(!why.contains("secret"), "{url}: {why}");
@@ -69,7 +74,7 @@ fn addresses_that_are_not_of_redis_are_refused() {
 
 #[test]
 fn a_prefix_that_breaks_hash_tags_is_refused() {
-    for prefix in ["", "a b", "{a}", "a\n"] {
+    for prefix in ["", "a b", "{a}", "a*", "a\n"] {
         assert!(
             RedisServer::open(&endpoint("redis://h:6379"), prefix).is_err(),
             "{prefix:?}"
@@ -116,6 +121,35 @@ async fn a_server_that_evicts_keys_is_not_ready() {
         .unwrap();
     let why = not_ready(redis.open()).await;
     assert!(why.contains("noeviction"), "{why}");
+}
+
+#[tokio::test]
+async fn a_replica_is_not_ready() {
+    let Some(redis) = PrivateRedis::start().await else {
+        return;
+    };
+    redis.command(&["REPLICAOF", "127.0.0.1", "1"]).unwrap();
+    let why = not_ready(redis.open()).await;
+    assert!(why.contains("must name the primary"), "{why}");
+}
+
+#[tokio::test]
+async fn a_cluster_without_slots_is_not_ready() {
+    let Some(redis) = PrivateRedis::start_with(&["--cluster-enabled", "yes"]).await else {
+        return;
+    };
+    let why = not_ready(redis.open()).await;
+    assert!(why.contains("has no slots"), "{why}");
+}
+
+#[tokio::test]
+async fn several_servers_that_are_no_cluster_are_not_ready() {
+    let Some(redis) = PrivateRedis::start().await else {
+        return;
+    };
+    let url = redis.url().replace("://", "://127.0.0.1:1,");
+    let why = not_ready(RedisServer::open(&endpoint(&url), "test").unwrap()).await;
+    assert!(why.contains("not in cluster mode"), "{why}");
 }
 
 #[tokio::test]

@@ -33,7 +33,7 @@ struct Member {
 }
 
 impl RedisCluster {
-    /// Returns once the cluster is healthy. `None`, with a printed notice, if tests have no servers.
+    /// Returns once it is healthy. `None`, with a printed notice, if tests have no servers.
     pub async fn start() -> Option<Self> {
         let nodes = start_nodes(2 * SHARDS.len(), ARGUMENTS).await?;
         for (index, (node, (first, last))) in nodes.iter().zip(SHARDS).enumerate() {
@@ -94,6 +94,50 @@ impl RedisCluster {
     pub async fn flush(&self) {
         for primary in self.primaries().await {
             run(&self.nodes[primary], &["FLUSHALL"]).await;
+        }
+    }
+
+    /// The first step of moving a slot between two primaries.
+    pub async fn begin_move(&self, slot: u16, from: usize, to: usize) {
+        let slot = slot.to_string();
+        for (node, state, other) in [(to, "IMPORTING", from), (from, "MIGRATING", to)] {
+            let other = self.id(other).await;
+            run(
+                &self.nodes[node],
+                &["CLUSTER", "SETSLOT", &slot, state, &other],
+            )
+            .await;
+        }
+    }
+
+    /// The second step: moves all keys, a few at a time.
+    pub async fn move_keys(&self, slot: u16, from: usize, to: usize) {
+        let (slot, port) = (slot.to_string(), port(&self.nodes[to], REDIS));
+        loop {
+            let keys = send(
+                &self.nodes[from],
+                &["CLUSTER", "GETKEYSINSLOT", &slot, "100"],
+            )
+            .await;
+            let keys: Vec<String> = keys.expect("the node answers");
+            if keys.is_empty() {
+                return;
+            }
+            let mut migrate = vec!["MIGRATE", "127.0.0.1", &port, "", "0", "60000", "KEYS"];
+            migrate.extend(keys.iter().map(String::as_str));
+            run(&self.nodes[from], &migrate).await;
+        }
+    }
+
+    /// The last step.
+    pub async fn end_move(&self, slot: u16, from: usize, to: usize) {
+        let (slot, owner) = (slot.to_string(), self.id(to).await);
+        for node in [to, from] {
+            run(
+                &self.nodes[node],
+                &["CLUSTER", "SETSLOT", &slot, "NODE", &owner],
+            )
+            .await;
         }
     }
 

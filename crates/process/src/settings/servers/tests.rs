@@ -209,6 +209,16 @@ fn all_missing_addresses_are_reported_together() {
 }
 
 #[test]
+fn the_url_of_redis_can_name_several_sentinels() {
+    let url = "rediss://:s3cret@a:26379,b:26379?sentinel_master=chat&sentinel_password=p%40ss";
+    let mut settings = settings(&[]);
+    settings.redis_url = url.into();
+    let redis = settings.endpoints().unwrap().redis.unwrap();
+    assert_eq!(redis.url.expose_secret(), url);
+    assert_eq!(redis.address(), "rediss://a:26379,b:26379");
+}
+
+#[test]
 fn redis_is_required_only_if_it_assigns_numbers() {
     for (numbering, is_valid) in [("redis", false), ("mysql", true)] {
         let mut settings = settings(&["--numbering", numbering]);
