@@ -173,16 +173,34 @@ CREATE TABLE IF NOT EXISTS webhooks (
     KEY webhooks_by_attempt (enabled, next_attempt_at)
 ) ENGINE = InnoDB;
 
--- The only source of numbers. hi is the end of the last block given out.
+-- The only source of numbers. hi is the end of the last block given out. raised: how much of restores.raised it contains.
 CREATE TABLE IF NOT EXISTS sequences (
     scope VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,
-    hi BIGINT NOT NULL
+    hi BIGINT NOT NULL,
+    raised BIGINT NOT NULL DEFAULT 0
 ) ENGINE = InnoDB;
 
--- A sequence without a row starts at raised_by if it belongs to something older than the restore.
+-- Each time that the database went back. raised: by how much this and all earlier ones raise every sequence.
 CREATE TABLE IF NOT EXISTS restores (
-    restored_at BIGINT NOT NULL PRIMARY KEY,
-    raised_by BIGINT NOT NULL
+    raised BIGINT NOT NULL PRIMARY KEY,
+    restored_at BIGINT NOT NULL
+) ENGINE = InnoDB;
+
+-- The transactions of the last hour that the journal has an entry for. Ids rise with time.
+CREATE TABLE IF NOT EXISTS commits (
+    id BINARY(16) NOT NULL PRIMARY KEY
+) ENGINE = InnoDB;
+
+-- At most one row: the last entry of the journal that was compared with commits, and which worker does that.
+CREATE TABLE IF NOT EXISTS journal_cursor (
+    id SMALLINT NOT NULL PRIMARY KEY,
+    entry_offset BIGINT,
+    written_at BIGINT,
+    checked_through BIGINT NOT NULL,
+    is_replaying SMALLINT NOT NULL,
+    too_short_at BIGINT NOT NULL,
+    lease_holder BINARY(16) NOT NULL,
+    leased_until BIGINT NOT NULL
 ) ENGINE = InnoDB;
 
 -- A block that did not continue the one before it starts after "at".

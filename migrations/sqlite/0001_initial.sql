@@ -169,16 +169,33 @@ CREATE TABLE webhooks (
 CREATE INDEX webhooks_by_app ON webhooks (app_id);
 CREATE INDEX webhooks_by_attempt ON webhooks (enabled, next_attempt_at);
 
--- The only source of numbers. hi is the end of the last block given out.
+-- The only source of numbers. hi is the end of the last block given out. raised: how much of restores.raised it contains.
 CREATE TABLE sequences (
     scope TEXT NOT NULL PRIMARY KEY,
-    hi INTEGER NOT NULL
+    hi INTEGER NOT NULL,
+    raised INTEGER NOT NULL DEFAULT 0
 ) STRICT, WITHOUT ROWID;
 
--- A sequence without a row starts at raised_by if it belongs to something older than the restore.
+-- Each time that the database went back. raised: by how much this and all earlier ones raise every sequence.
 CREATE TABLE restores (
-    restored_at INTEGER NOT NULL PRIMARY KEY,
-    raised_by INTEGER NOT NULL
+    raised INTEGER NOT NULL PRIMARY KEY,
+    restored_at INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The two tables of the journal. Empty here: a single process has none.
+CREATE TABLE commits (
+    id BLOB NOT NULL PRIMARY KEY
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE journal_cursor (
+    id INTEGER NOT NULL PRIMARY KEY,
+    entry_offset INTEGER,
+    written_at INTEGER,
+    checked_through INTEGER NOT NULL,
+    is_replaying INTEGER NOT NULL,
+    too_short_at INTEGER NOT NULL,
+    lease_holder BLOB NOT NULL,
+    leased_until INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- A block that did not continue the one before it starts after "at".

@@ -7,7 +7,7 @@
 pub(crate) mod application_cache;
 pub(crate) mod applications;
 pub(crate) mod changes;
-mod fixture;
+pub(crate) mod fixture;
 pub(crate) mod gaps;
 pub(crate) mod limiter;
 pub(crate) mod members;

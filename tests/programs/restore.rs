@@ -1,12 +1,14 @@
 //! Follows *Restoring the database* in docs/cluster.md step by step: the database is replaced by an
-//! earlier copy.
+//! earlier copy, with the journal and without it.
 
+use model::clock;
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::Duration;
 use testkit::client::Client;
 use testkit::cluster::{Cluster, Database, Role, Size};
 use testkit::eventually::eventually;
+use testkit::metrics::Metrics;
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,
@@ -45,8 +47,9 @@ async fn wait_until_found(client: &Client, chat: &str, count: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn after_a_restore_no_number_is_reused_and_queued_messages_are_stored() {
-    let started = Cluster::start_with(Database::Mysql, ONE_OF_EACH, &SMALL_BLOCKS).await;
+async fn without_the_journal_no_number_is_reused_and_queued_messages_are_stored() {
+    let off = [("CHAT_JOURNAL", "off")];
+    let started = Cluster::start_replacing(|_| {}, ONE_OF_EACH, &off, &SMALL_BLOCKS).await;
     let Some(mut cluster) = started else { return };
     let client = Client::new(&cluster.addresses()).await;
     let application = client.create_application().await;
@@ -141,6 +144,140 @@ async fn after_a_restore_no_number_is_reused_and_queued_messages_are_stored() {
         unexplained.is_empty(),
         "{unexplained:?} are not in {gaps:?}"
     );
+    cluster.run(&["audit"]).await;
+    cluster.stop().await;
+}
+
+const ALL_ROLES: [Role; 5] = [
+    Role::Api,
+    Role::Chats,
+    Role::Messages,
+    Role::Indexing,
+    Role::Upkeep,
+];
+
+/// Stops all programs, restores the copy, runs `command` if there is one, and starts them again.
+/// Returns once the journal was replayed.
+async fn restore(cluster: &mut Cluster, client: &Client, command: &[&str]) -> Client {
+    let all = cluster.members(&ALL_ROLES);
+    cluster.stop_members(&all).await;
+    cluster.restore_database().await;
+    if command.is_empty() {
+        cluster.wipe_redis().await;
+    } else {
+        let output = cluster.run(command).await;
+        assert!(output.contains("revoke and remove them again"), "{output}");
+    }
+    let restored_at = clock::now().get() / 1_000;
+    cluster.start_again(&all).await;
+    let client = client.at(&cluster.addresses());
+    let times = async || {
+        let metrics = Metrics::of(&client).await;
+        ["chat_journal_checked", "chat_database_went_back"]
+            .map(|name| metrics.sum(&format!("{name}_timestamp_seconds")))
+    };
+    let is_replayed = |[checked, went_back]: &[f64; 2]| {
+        *went_back > 0.0 && checked > went_back && *checked > restored_at as f64
+    };
+    eventually(TIMEOUT, times, is_replayed).await;
+    client
+}
+
+/// These applications with their chats and messages, apart from when they were stored and what is
+/// folded.
+async fn contents(client: &Client, applications: &[String]) -> Vec<Value> {
+    let mut objects = Vec::new();
+    for application in applications {
+        let read = client.get(application).await;
+        objects.push(json!(read.status));
+        if read.status == 200 {
+            objects.push(read.body);
+            for chat in client.list(&format!("{application}/chats")).await {
+                let messages = format!("{application}/chats/{}/messages", chat["number"]);
+                objects.push(chat);
+                objects.extend(client.list(&messages).await);
+            }
+        }
+    }
+    for object in objects.iter_mut().filter_map(Value::as_object_mut) {
+        object.retain(|field, _| !matches!(field.as_str(), "stored_at" | "used" | "usage"));
+    }
+    objects
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_the_journal_everything_comes_back_by_itself_or_up_to_a_chosen_time() {
+    let started = Cluster::start_with(Database::Mysql, ONE_OF_EACH, &SMALL_BLOCKS).await;
+    let Some(mut cluster) = started else { return };
+    let client = Client::new(&cluster.addresses()).await;
+    let (old, deleted) = (
+        client.create_application().await,
+        client.create_application().await,
+    );
+    let chat = client.create_chat_in(&old).await;
+    let messages = format!("{chat}/messages");
+    send(&client, &messages, 3).await;
+    wait_until_found(&client, &chat, 3).await;
+    let all = cluster.members(&ALL_ROLES);
+    cluster.stop_members(&all).await;
+    cluster.copy_database().await;
+    cluster.start_again(&all).await;
+    let client = client.at(&cluster.addresses());
+
+    let new = client.create_application().await;
+    let keyed_chat = create_chat_with_key(&client, &format!("{new}/chats")).await;
+    let new_chat = format!("{new}/chats/{keyed_chat}");
+    let last_in_new = send(&client, &format!("{new_chat}/messages"), 20).await;
+    let last = send(&client, &messages, 20).await;
+    client
+        .patch(&old, json!({ "name": "renamed" }))
+        .await
+        .expect(200);
+    assert!(client.delete(&deleted).await.status < 300);
+    let edit = client.call(Method::PATCH, &format!("{messages}/1"));
+    let edit = edit
+        .header("If-Match", "*")
+        .json(json!({ "content": "corrected" }));
+    edit.wait(10).send().await.expect(200);
+    client.delete(&format!("{messages}/2")).await;
+    client.wait_until_deleted(&format!("{messages}/2")).await;
+    wait_until_found(&client, &chat, 21).await;
+    wait_until_found(&client, &new_chat, 20).await;
+    let applications = [old.clone(), deleted, new.clone()];
+    let before = contents(&client, &applications).await;
+    let position = client.get(&format!("{old}/events")).await.expect(200);
+
+    let client = restore(&mut cluster, &client, &[]).await;
+    assert_eq!(contents(&client, &applications).await, before);
+    let log = cluster.log(Role::Messages);
+    assert!(
+        log.contains("revoked keys and removed members are back"),
+        "{log}"
+    );
+    let events = format!("{old}/events?after={}", position.string("next"));
+    assert_eq!(client.get(&events).await.expect(200).body["reset"], true);
+    assert_eq!(
+        create_chat_with_key(&client, &format!("{new}/chats")).await,
+        keyed_chat
+    );
+    assert!(send(&client, &format!("{new_chat}/messages"), 1).await > last_in_new);
+    let newest = send(&client, &messages, 1).await;
+    assert!(newest > last);
+    wait_until_found(&client, &chat, 22).await;
+    wait_until_found(&client, &new_chat, 21).await;
+    let before = contents(&client, &applications).await;
+
+    // A mistake, and a restore that stops before it.
+    let until = clock::now();
+    eventually(TIMEOUT, async || clock::now(), |now| *now > until).await;
+    client.delete(&chat).await;
+    client.wait_until_deleted(&chat).await;
+    let until = until.to_rfc3339();
+    let command = ["migrate", "--after-restore", "--replay-until", &until];
+    let client = restore(&mut cluster, &client, &command).await;
+    assert_eq!(contents(&client, &applications).await, before);
+    assert!(send(&client, &messages, 1).await > newest);
+    wait_until_found(&client, &chat, 23).await;
     cluster.run(&["audit"]).await;
     cluster.stop().await;
 }

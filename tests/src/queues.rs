@@ -11,6 +11,9 @@ pub const LAG: Duration = Duration::from_secs(10);
 /// The queue of dead letters: commands that no worker could process.
 pub const DEAD: &str = "chat.dead";
 
+/// The stream of the journal, which is never empty.
+pub const JOURNAL: &str = "chat.journal";
+
 /// The queues of one virtual host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Queues {
@@ -126,13 +129,13 @@ impl Queues {
     }
 
     /// `None` while RabbitMQ does not answer. Queues for notifications, which belong to one process
-    /// each, are left out.
+    /// each, and the journal are left out.
     async fn statistics(&self, http: &reqwest::Client) -> Option<Vec<QueueStatistics>> {
         let columns = "name,messages_ready,messages_unacknowledged,message_stats.redeliver";
         let request = http.get(format!("{}?columns={columns}", self.url));
         let response = request.send().await.ok()?.error_for_status().ok()?;
         let mut statistics: Vec<QueueStatistics> = response.json().await.ok()?;
-        statistics.retain(|queue| queue.name.starts_with("chat."));
+        statistics.retain(|queue| queue.name.starts_with("chat.") && queue.name != JOURNAL);
         Some(statistics)
     }
 }

@@ -1,21 +1,18 @@
 //! Consumes one queue: collects deliveries into a batch, processes it with `ops`, and settles each
 //! delivery.
 //!
-//! A delivery is acknowledged only after its effect is committed and its index command is
-//! confirmed.
+//! A delivery is acknowledged only after its effect is committed, and its entry of the journal and
+//! its index command are confirmed.
 
 use crate::batch::{self, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use model::command::{
-    Command, DeadLetterReason, DecodeError, Envelope, IndexRows, Origin, Queue, VERSION,
-};
+use model::command::{Command, DeadLetterReason, DecodeError, IndexRows, Origin, Queue};
 use model::error::Error;
-use model::rows::CommandOutcome;
 use model::{MessageKey, Millis, clock};
-use ops::index;
 use ops::persist::{self, CommandResult};
+use ops::{index, journal};
 use ports::{Delivery, Settlement, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -252,67 +249,47 @@ async fn store_batch(
 ) -> Option<Error> {
     // Without commands there is nothing to do.
     let accepted_at = commands.iter().map(Command::accepted_at).min()?;
-    let (results, rows) = persist::store(&*ports.writer, queue, &commands).await;
+    let changed = commands.iter().filter_map(Command::app).collect();
+    let (results, rows, entries) = match &ports.journal {
+        Some(journal) => journal::store(&*ports.writer, journal, queue, commands).await,
+        None => {
+            let (results, rows) = persist::store(&*ports.writer, queue, &commands).await;
+            (results, rows, Vec::new())
+        }
+    };
     drop(storing);
     // Readers wait for it, and look whether there is anything new.
-    ports
-        .notifier
-        .notify(commands.iter().filter_map(Command::app).collect());
-    let published = publish_rows(ports, rows, accepted_at, origin).await;
+    ports.notifier.notify(changed);
+    let journaling = async {
+        match &ports.journal {
+            Some(journal) => journal::append(journal, &entries).await,
+            None => Ok(()),
+        }
+    };
+    let indexing = index::request(&*ports.publisher, rows, accepted_at, origin);
+    let (journaled, requested) = tokio::join!(journaling, indexing);
+    let published = journaled.and(requested);
     let mut failure = None;
     for (settlement, result) in batch.into_iter().zip(results) {
-        match (result, &published) {
-            (CommandResult::Done(CommandOutcome::Collision), _) => {
-                let detail = "another object is stored under this number".to_owned();
-                dead_letter(queue, settlement, DeadLetterReason::Collision, detail).await;
-            }
-            (CommandResult::Done(CommandOutcome::UnknownApplication), _) => {
-                let detail = "the database does not contain its application".to_owned();
-                let reason = DeadLetterReason::UnknownApplication;
-                dead_letter(queue, settlement, reason, detail).await;
-            }
-            (CommandResult::Done(_), Ok(())) => settlement.ack().await,
-            // Stored, but the index command was not confirmed. When the command is delivered again,
-            // its row is found and the index command is published again.
-            (CommandResult::Done(_), Err(error)) => {
-                settlement
-                    .nack(Error::OutcomeUnknown {
-                        number: None,
-                        uid: None,
-                    })
-                    .await;
-                failure.get_or_insert_with(|| Error::Busy(error.to_string()));
-            }
-            (CommandResult::Refused(detail), _) => {
-                dead_letter(queue, settlement, DeadLetterReason::Refused, detail).await
-            }
-            (CommandResult::Failed(detail), _) => {
-                dead_letter(queue, settlement, DeadLetterReason::Failed, detail).await
-            }
-            (CommandResult::NotDone(error), _) => {
-                failure.get_or_insert_with(|| Error::Busy(error.to_string()));
-                settlement.nack(error).await;
-            }
+        if let Some((reason, detail)) = result.dead_letter() {
+            dead_letter(queue, settlement, reason, detail).await;
+        } else if let CommandResult::NotDone(error) = result {
+            failure.get_or_insert_with(|| Error::Busy(error.to_string()));
+            settlement.nack(error).await;
+        } else if let Err(error) = &published {
+            // Stored, but the entry of the journal or the index command was not confirmed. When the
+            // command is delivered again, its row is found and both are published again.
+            failure.get_or_insert_with(|| Error::Busy(error.to_string()));
+            let unknown = Error::OutcomeUnknown {
+                number: None,
+                uid: None,
+            };
+            settlement.nack(unknown).await;
+        } else {
+            settlement.ack().await;
         }
     }
     failure
-}
-
-async fn publish_rows(
-    ports: &WorkerPorts,
-    rows: Vec<MessageKey>,
-    accepted_at: Millis,
-    origin: Origin,
-) -> Result<(), Error> {
-    if rows.is_empty() {
-        return Ok(());
-    }
-    let envelope = Envelope {
-        version: VERSION,
-        command: Command::IndexRows(IndexRows { rows, accepted_at }),
-        origin,
-    };
-    ports.publisher.slot().await?.publish(envelope).await
 }
 
 // ------------------------------------------------------------------------------------------- index

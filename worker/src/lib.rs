@@ -3,11 +3,12 @@
 //!
 //! A role determines which queues a worker consumes, but every worker can process every command.
 //! `batch` collects deliveries into batches, `consume` processes them with `ops` and settles each
-//! delivery, and `upkeep` contains periodic tasks. `webhooks` needs no queue: it looks for webhooks
-//! that are due.
+//! delivery, `journal` brings back what the database loses, and `upkeep` contains periodic tasks.
+//! `webhooks` needs no queue: it looks for webhooks that are due.
 
 pub mod batch;
 mod consume;
+mod journal;
 mod supervise;
 mod tasks;
 mod upkeep;

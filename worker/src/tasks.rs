@@ -2,6 +2,7 @@
 
 use crate::batch::BatchLimits;
 use crate::consume::consume;
+use crate::journal::check_journal;
 use crate::supervise::supervise;
 use crate::upkeep;
 use model::clock;
@@ -100,6 +101,7 @@ pub async fn start(
 }
 
 /// Starts consuming `queues` from a broker. Any number of processes can do the same concurrently.
+/// Those that consume messages also check the journal.
 pub fn start_consumers(ports: &WorkerPorts, queues: &[Queue]) -> WorkerTasks {
     let (stop, stop_indexing) = (CancellationToken::new(), CancellationToken::new());
     let storing = queues.iter().filter(|queue| **queue != Queue::Indexing);
@@ -108,11 +110,19 @@ pub fn start_consumers(ports: &WorkerPorts, queues: &[Queue]) -> WorkerTasks {
     let indexing = queues
         .contains(&Queue::Indexing)
         .then(|| spawn_consumer(ports, Queue::Indexing, REMOTE_INDEX_BATCH, &stop_indexing));
+    let journal = ports.journal.clone();
+    let checking = journal
+        .filter(|_| queues.contains(&Queue::Messages))
+        .map(|journal| {
+            spawn_task("check_journal", ports, &stop, move |ports, stop| {
+                check_journal(ports, journal.clone(), stop)
+            })
+        });
     WorkerTasks {
         stop_indexing,
         stop,
         storing,
-        background: Vec::new(),
+        background: checking.into_iter().collect(),
         indexing,
     }
 }

@@ -14,7 +14,9 @@ use crate::sql::{MysqlSettings, SqlNumbers, SqlStore, open_mysql};
 use model::endpoint::{Numbering, Servers};
 use model::error::Result;
 use ports::health::{Health, Probe, Required};
-use ports::{ApplicationRecords, Limiter, Numbers, Ports, Publisher, Search, WorkerPorts};
+use ports::{
+    ApplicationRecords, JournalPorts, Limiter, Numbers, Ports, Publisher, Search, WorkerPorts,
+};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,14 +60,20 @@ pub struct Cluster {
 /// Must be called inside a tokio runtime. Fails only if an address or a setting is not valid.
 pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Cluster> {
     let store = open_mysql(&mysql_settings(servers, settings.connections))?;
-    let identity = store.identity();
+    let identity = store.identity().clone();
     let queue = RabbitQueue::open(RabbitSettings {
         endpoint: servers.rabbitmq.clone(),
         identity: identity.clone(),
         management: servers.rabbitmq_management.clone(),
         declares: settings.declares,
         max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
+        journal: servers.journal,
     })?;
+    let journal = queue.journal();
+    let store = match &journal {
+        Some(journal) => store.with_journal(journal.clone()),
+        None => store,
+    };
     let index = ElasticIndex::open(&servers.elasticsearch, &servers.key_prefix)?
         .of_system(identity.clone());
     let redis = servers
@@ -93,6 +101,11 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
     };
     let queue_port = Arc::new(queue.clone());
     let search = Arc::new(index.clone());
+    let journal = journal.map(|journal| JournalPorts {
+        journal,
+        commits: store_port.clone(),
+        application_records: records.clone(),
+    });
     let ports = Ports {
         store: store_port.clone(),
         application_records: records,
@@ -107,6 +120,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         numbers,
         publisher: queue_port.clone(),
         subscriber: queue_port.clone(),
+        journal,
         search,
         notifier: queue_port,
     };
@@ -197,6 +211,14 @@ impl Cluster {
             }));
         }
         Health::new(probes)
+    }
+
+    /// Deletes this system's keys in Redis and its search index. Both follow from the database.
+    pub async fn discard_derived_data(&self) -> Result<()> {
+        if let Some(redis) = &self.redis {
+            redis.delete_keys().await?;
+        }
+        self.index.delete_all().await
     }
 
     pub fn identity(&self) -> &Identity {

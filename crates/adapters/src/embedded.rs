@@ -67,6 +67,7 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
         numbers,
         publisher: Arc::new(queue.with_own_slots()),
         subscriber: queue,
+        journal: None,
         search,
         notifier,
     };

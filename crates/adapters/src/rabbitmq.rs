@@ -1,4 +1,5 @@
-//! `Publisher` (in `publish`) and `Subscriber` on RabbitMQ quorum queues.
+//! `Publisher` (in `publish`) and `Subscriber` on RabbitMQ quorum queues, and `Journal` on a
+//! stream.
 //!
 //! Publishing and consuming use separate connections: a broker that is short of memory or disk
 //! stops reading from connections that publish, which would also delay acknowledgements. Both
@@ -10,6 +11,7 @@ mod consumer;
 mod dead_letter_headers;
 mod dead_letters;
 mod deliveries;
+mod journal;
 mod management;
 mod message;
 mod notifications;
@@ -17,6 +19,7 @@ mod owner;
 mod publish;
 mod received;
 mod stall_detector;
+mod stream_limits;
 mod take_over;
 mod topology;
 mod topology_check;
@@ -31,7 +34,7 @@ use connection::{Broker, Link};
 use deliveries::Commands;
 use management::Management;
 use model::command::Queue;
-use model::endpoint::Endpoint;
+use model::endpoint::{Endpoint, JournalLimits};
 use model::error::{Error, Result};
 use model::{Millis, clock};
 use notifications::Notifications;
@@ -43,7 +46,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use topology::TopologyProblem;
+use topology::{Limits, TopologyProblem};
 use topology_check::TopologyCheck;
 
 /// How long `declare` and `check` wait for a connection.
@@ -65,6 +68,8 @@ pub struct RabbitSettings {
     /// The size at which a queue rejects further messages, in bytes. Existing queues keep the value
     /// they were declared with, and declaring them with another value fails.
     pub max_queue_bytes: u64,
+    /// `None` if the journal is off.
+    pub journal: Option<JournalLimits>,
 }
 
 impl RabbitSettings {
@@ -111,7 +116,10 @@ impl RabbitQueue {
         let topology = TopologyCheck::start(
             publishing.clone(),
             settings.declares,
-            settings.max_queue_bytes,
+            Limits {
+                max_queue_bytes: settings.max_queue_bytes,
+                journal: settings.journal,
+            },
             stop.clone(),
         );
         let channels = Arc::new(Channels::new(publishing.clone(), topology.clone()));

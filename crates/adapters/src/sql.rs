@@ -1,5 +1,5 @@
 //! The store: `Applications`, `Members`, `Reader`, `GlobalReader`, `Writer`, `ChangeLog`,
-//! `Webhooks`, `Sequences` and `Upkeep` in SQL.
+//! `Webhooks`, `Sequences`, `Upkeep` and `Commits` in SQL.
 //!
 //! One implementation over sqlx's `Any` driver. Apart from opening and migrating a database, all
 //! differences between databases are in `Dialect`. Statements use no RETURNING and no INSERT
@@ -10,11 +10,13 @@ mod applications;
 mod bind;
 mod change_log;
 mod changes;
+mod commits;
 mod decode;
 mod dialect;
 mod fold;
 mod gaps;
 mod global_reader;
+mod journaled;
 mod keys;
 mod list;
 mod member_chats;
@@ -54,7 +56,7 @@ use bind::Bind;
 use dialect::Dialect;
 use model::error::{Error, Result};
 use model::{AppId, Uid};
-use ports::{Store, StoredRequest};
+use ports::{Journal, Store, StoredRequest};
 use sqlx::any::AnyRow;
 use sqlx::{Any, AnyPool};
 use std::sync::Arc;
@@ -68,6 +70,7 @@ pub struct SqlStore {
     writes: AnyPool,
     backend: Backend,
     stored_requests: Batcher<Uid, Result<Option<(AppId, StoredRequest)>>>,
+    journal: Option<Arc<dyn Journal>>,
 }
 
 /// The database behind the store.
@@ -117,6 +120,7 @@ impl SqlStore {
             writes,
             backend,
             stored_requests: Batcher::new(find),
+            journal: None,
         }
     }
 

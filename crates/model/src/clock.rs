@@ -1,7 +1,7 @@
 //! Reads the wall clock and draws random bits. Pure code does not call this module: it takes both
 //! as arguments.
 
-use crate::Millis;
+use crate::{Millis, Uid};
 use rand::Rng;
 
 pub fn now() -> Millis {
@@ -21,6 +21,11 @@ pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     rand::rng().fill_bytes(&mut bytes);
     bytes
+}
+
+/// A random id. Ids rise with time.
+pub fn new_uid() -> Uid {
+    Uid::from_time(now(), u128::from_be_bytes(random_bytes()))
 }
 
 pub fn random_u64() -> u64 {

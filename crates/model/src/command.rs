@@ -8,6 +8,7 @@ use crate::{
     AppId, ChatKey, Content, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata, Millis, Name,
     Rev, Uid,
 };
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 use tokio::time::Instant;
@@ -176,6 +177,8 @@ pub const UNROUTED: &str = "chat.unrouted";
 pub const SUSPECT: &str = "chat.suspect";
 /// The queue that keeps dead letters until an administrator handles them.
 pub const DEAD: &str = "chat.dead";
+/// The stream that keeps what was stored, for a database that loses it.
+pub const JOURNAL: &str = "chat.journal";
 
 impl Command {
     pub fn queue(&self) -> Queue {
@@ -215,6 +218,18 @@ impl Command {
         Some((chat, rev, if_match.as_ref()?))
     }
 
+    /// The same command without its condition, if it has one.
+    pub fn without_condition(mut self) -> Self {
+        match &mut self {
+            Self::EditChat(EditChat { if_match, .. })
+            | Self::DeleteChat(DeleteChat { if_match, .. })
+            | Self::EditMessage(EditMessage { if_match, .. })
+            | Self::DeleteMessage(DeleteMessage { if_match, .. }) => *if_match = None,
+            Self::CreateChat(_) | Self::CreateMessage(_) | Self::IndexRows(_) => {}
+        }
+        self
+    }
+
     pub fn accepted_at(&self) -> Millis {
         match self {
             Self::CreateChat(command) => command.accepted_at,
@@ -246,6 +261,14 @@ pub fn encode(envelope: &Envelope) -> Vec<u8> {
 }
 
 pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
+    decode_versioned(bytes, |envelope: &Envelope| envelope.version)
+}
+
+/// Parses JSON that has a field `version`.
+pub(crate) fn decode_versioned<T: DeserializeOwned>(
+    bytes: &[u8],
+    version_of: impl Fn(&T) -> u16,
+) -> Result<T, DecodeError> {
     #[derive(Deserialize)]
     struct Version {
         version: u16,
@@ -255,8 +278,8 @@ pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
         let (category, column) = (error.classify(), error.column());
         DecodeError::Malformed(format!("{category:?} error at column {column}"))
     };
-    let envelope = match serde_json::from_slice::<Envelope>(bytes) {
-        Ok(envelope) if envelope.version <= VERSION => return Ok(envelope),
+    let parsed = match serde_json::from_slice::<T>(bytes) {
+        Ok(parsed) if version_of(&parsed) <= VERSION => return Ok(parsed),
         other => other,
     };
     // A newer command may have a shape that this program cannot parse, so only its version is read.
@@ -264,7 +287,7 @@ pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
     if version > VERSION {
         Err(DecodeError::Newer(version))
     } else {
-        envelope.map_err(malformed)
+        parsed.map_err(malformed)
     }
 }
 

@@ -50,7 +50,8 @@ impl TenantId {
 /// The public identifier of an application: 16 random bytes as 26 characters of Crockford's base32
 /// (<https://www.crockford.com/base32.html>). Case-sensitive: only the canonical upper case is
 /// valid.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub struct Token([u8; 26]);
 
 const CROCKFORD: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
@@ -76,6 +77,20 @@ impl Token {
 
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).expect("a token is made of ASCII characters only")
+    }
+}
+
+impl TryFrom<String> for Token {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Self::parse(&text).ok_or("not a token")
+    }
+}
+
+impl From<Token> for String {
+    fn from(token: Token) -> Self {
+        token.as_str().to_owned()
     }
 }
 
@@ -359,7 +374,21 @@ impl ChatKey {
 }
 
 /// A sequence of numbers. Each scope is numbered independently of the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr, VariantNames)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    IntoStaticStr,
+    VariantNames,
+    Serialize,
+    Deserialize,
+)]
+#[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Scope {
     /// The chats of an application.

@@ -10,6 +10,7 @@ pub mod endpoint;
 pub mod error;
 mod fixed_fields;
 mod ids;
+pub mod journal;
 mod metadata;
 mod network;
 mod objects;

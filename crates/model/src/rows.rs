@@ -230,6 +230,10 @@ pub struct Plan {
     pub outcomes: Vec<CommandOutcome>,
     /// Rows to index after the commit, each once.
     pub index: Vec<MessageKey>,
+    /// The creates whose number is an alias, and the numbers under which they are stored.
+    pub aliases: HashMap<MessageKey, Number>,
+    /// The id by which the journal knows this transaction. It is written even if nothing else is.
+    pub commit: Option<Uid>,
 }
 
 /// Whether the condition of an edit or delete held when a worker checked it. This is stored with

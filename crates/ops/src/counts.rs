@@ -3,8 +3,9 @@
 //!
 //! Every function may run in any number of processes at once and may be interrupted at any point.
 
+use crate::index;
 use model::clock;
-use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
+use model::command::Origin;
 use model::error::Result;
 use ports::retry::retry;
 use ports::{Drift, Publisher, Upkeep};
@@ -55,18 +56,7 @@ pub async fn purge(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<u64
         // Publish the index command first. The indexer removes these messages, because their chat
         // is deleted. Once they are purged, `to_purge` does not return them again, so a crash in
         // between would leave them in the index.
-        if message_count > 0 {
-            let command = Command::IndexRows(IndexRows {
-                rows: messages.clone(),
-                accepted_at: clock::now(),
-            });
-            let envelope = Envelope {
-                version: VERSION,
-                command,
-                origin: Origin::default(),
-            };
-            publisher.slot().await?.publish(envelope).await?;
-        }
+        index::request(publisher, messages.clone(), clock::now(), Origin::default()).await?;
         let purged = retry(|| upkeep.purge(&messages, PURGE_ROWS, clock::now())).await?;
         total += u64::from(purged.rows);
         if message_count == 0 && purged.rows == 0 {

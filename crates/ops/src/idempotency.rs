@@ -20,8 +20,7 @@ impl Ops {
         key: Option<&IdempotencyKey>,
     ) -> Result<Uid> {
         let Some(key) = key else {
-            let random = u128::from_be_bytes(clock::random_bytes());
-            return Ok(Uid::from_time(clock::now(), random));
+            return Ok(clock::new_uid());
         };
         let salt = self.idem_salt(tenant).await?;
         let mut mac = Hmac::<Sha256>::new_from_slice(&salt).expect("HMAC takes keys of any length");

@@ -11,10 +11,11 @@ pub use audit::{INDEXING_TIMEOUT, IndexAudit, audit};
 
 use backon::{ExponentialBuilder, RetryableWithContext};
 use digests::DigestReader;
+use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
-use model::{ChatKey, MessageKey, Uid};
+use model::{ChatKey, MessageKey, Millis, Uid};
 use ports::retry::{PAUSES, is_temporary};
-use ports::{GlobalReader, IndexEntry, IndexWrite, Search};
+use ports::{GlobalReader, IndexEntry, IndexWrite, Publisher, Search};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use telemetry::metrics::{self, IndexWriteOutcome};
@@ -26,6 +27,24 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const INDEX_PAUSES: ExponentialBuilder = PAUSES
     .with_min_delay(Duration::from_millis(100))
     .with_max_delay(Duration::from_secs(5));
+
+/// Publishes a command to index these rows, unless there are none, and waits for its confirm.
+pub async fn request(
+    publisher: &dyn Publisher,
+    rows: Vec<MessageKey>,
+    accepted_at: Millis,
+    origin: Origin,
+) -> Result<()> {
+    if rows.is_empty() {
+        return Ok(());
+    }
+    let envelope = Envelope {
+        version: VERSION,
+        command: Command::IndexRows(IndexRows { rows, accepted_at }),
+        origin,
+    };
+    publisher.slot().await?.publish(envelope).await
+}
 
 /// Writes the current state of these rows to the index. Returns the keys of rows that should be
 /// retried.

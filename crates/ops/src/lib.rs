@@ -2,7 +2,7 @@
 //! `ports`.
 //!
 //! Handlers call the methods of `Ops`, which are spread over the files below, one subject each. The
-//! functions that a worker calls (`persist`, `index`, `counts`, `gaps`) take the ports they need.
+//! functions that a worker calls (`persist`, `journal`, `index`, `counts`, `gaps`) take the ports they need.
 
 mod accept;
 mod applications;
@@ -14,6 +14,7 @@ mod events;
 pub mod gaps;
 mod idempotency;
 pub mod index;
+pub mod journal;
 mod keys;
 mod known_applications;
 pub mod live;

@@ -8,7 +8,8 @@ use model::{
 };
 
 /// Applications and their keys. Writes are synchronous: when a method returns, the next read sees
-/// it.
+/// it. With a journal, creating, renaming and deleting an application and setting its quota return
+/// only when that is journaled, too; otherwise with `OutcomeUnknown`.
 #[async_trait]
 pub trait Applications: Send + Sync {
     /// Stores a new application with its first key. `Creation::Existing` or `Creation::Deleted`

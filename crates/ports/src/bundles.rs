@@ -1,7 +1,8 @@
 //! The ports that one part of a program gets.
 
 use crate::{
-    ApplicationRecords, ChangeNotifier, Numbers, Publisher, Search, Store, Subscriber, Writer,
+    ApplicationRecords, ChangeNotifier, JournalPorts, Numbers, Publisher, Search, Store,
+    Subscriber, Writer,
 };
 use std::sync::Arc;
 
@@ -24,6 +25,8 @@ pub struct WorkerPorts {
     pub numbers: Arc<dyn Numbers>,
     pub publisher: Arc<dyn Publisher>,
     pub subscriber: Arc<dyn Subscriber>,
+    /// `None` without a journal.
+    pub journal: Option<JournalPorts>,
     pub search: Arc<dyn Search>,
     pub notifier: Arc<dyn ChangeNotifier>,
 }

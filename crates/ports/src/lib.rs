@@ -11,6 +11,7 @@ mod applications;
 mod bundles;
 mod changes;
 pub mod health;
+mod journal;
 mod limiting;
 mod members;
 mod numbering;
@@ -30,6 +31,10 @@ pub use applications::{
 };
 pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, Notification};
+pub use journal::{
+    Commits, Cursor, CursorMove, CursorStep, Journal, JournalPorts, JournalReader, JournalStart,
+    JournalStatus, KEEP_COMMITS_MS, Lease,
+};
 pub use limiting::Limiter;
 pub use members::Members;
 pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};

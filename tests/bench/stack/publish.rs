@@ -36,6 +36,7 @@ impl CommandPublisher {
             management: None,
             declares: false,
             max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
+            journal: None,
         })?;
         let deadline = Instant::now() + CONNECT_TIMEOUT;
         while let Err(error) = queue.ready().await {

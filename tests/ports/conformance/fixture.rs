@@ -219,7 +219,7 @@ impl Tenant {
     }
 }
 
-pub(super) fn number(value: u64) -> Number {
+pub(crate) fn number(value: u64) -> Number {
     Number::new(value).expect("the number is in range")
 }
 
@@ -227,7 +227,7 @@ pub(super) fn new_uid() -> Uid {
     Uid::from_digest(rand::random())
 }
 
-pub(super) fn new_application() -> NewApplication {
+pub(crate) fn new_application() -> NewApplication {
     NewApplication {
         app: AppId::from_random(rand::random()),
         token: Token::from_random(rand::random()),
@@ -254,7 +254,7 @@ pub(super) fn content(text: &str) -> Content {
     Content::parse(text).expect("the content is valid")
 }
 
-pub(super) fn create_chat(key: ChatKey) -> CreateChat {
+pub(crate) fn create_chat(key: ChatKey) -> CreateChat {
     CreateChat {
         key,
         uid: new_uid(),
@@ -265,14 +265,14 @@ pub(super) fn create_chat(key: ChatKey) -> CreateChat {
     }
 }
 
-pub(super) fn create_message(key: MessageKey, text: &str) -> CreateMessage {
+pub(crate) fn create_message(key: MessageKey, text: &str) -> CreateMessage {
     CreateMessage {
         fingerprint: Some(Fingerprint::of(&[text.as_bytes()])),
         ..text_message(key, new_uid(), text, NOW)
     }
 }
 
-pub(super) fn edit_message(key: MessageKey, rev: i64, text: &str) -> Command {
+pub(crate) fn edit_message(key: MessageKey, rev: i64, text: &str) -> Command {
     Command::EditMessage(EditMessage {
         key,
         rev: Rev::from_stored(rev),
@@ -284,7 +284,7 @@ pub(super) fn edit_message(key: MessageKey, rev: i64, text: &str) -> Command {
 }
 
 /// Like `edit_message`, but with a condition.
-pub(super) fn edit_message_if(
+pub(crate) fn edit_message_if(
     condition: IfMatch,
     key: MessageKey,
     rev: i64,
@@ -300,7 +300,7 @@ pub(super) fn edit_message_if(
     })
 }
 
-pub(super) fn delete_message(key: MessageKey, rev: i64) -> Command {
+pub(crate) fn delete_message(key: MessageKey, rev: i64) -> Command {
     Command::DeleteMessage(DeleteMessage {
         key,
         rev: Rev::from_stored(rev),
@@ -319,7 +319,7 @@ pub(super) fn delete_chat(key: ChatKey, rev: i64) -> Command {
 }
 
 /// Returns the object. Panics if it is deleted or does not exist.
-pub(super) fn expect_live<T: Debug>(lookup: Lookup<T>) -> T {
+pub(crate) fn expect_live<T: Debug>(lookup: Lookup<T>) -> T {
     match lookup {
         Lookup::Live(value) => value,
         other => panic!("expected a live object, got {other:?}"),

@@ -66,11 +66,10 @@ async fn a_restored_copy_assigns_no_number_that_the_original_assigned_later() {
 
     let restored = open(&copy).await;
     for (scope, last) in scopes.into_iter().zip(last_reserved) {
-        let high = restored.high(scope).await.unwrap();
         let (lo, _) = reserve_block(&restored, scope).await;
         assert!(lo > last, "{scope:?}: {lo} after {last}");
         let jumps = restored.jumps(scope, 0, lo).await.unwrap();
-        assert!(jumps.contains(&high), "{scope:?}: the jump is recorded");
+        assert!(jumps.contains(&lo), "{scope:?}: the jump is recorded");
     }
     // The skipped numbers are explained as gaps. Opening the copy a second time does not skip
     // numbers again.

@@ -27,6 +27,7 @@ mod commands;
 mod commit;
 pub(crate) mod database;
 mod faults;
+mod journal;
 mod migrations;
 mod numbers;
 mod pool;

@@ -7,6 +7,7 @@ mod batches;
 mod commands;
 mod connect;
 mod faults;
+mod journal;
 mod notifications;
 mod owner;
 mod poison;

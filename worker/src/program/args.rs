@@ -2,8 +2,8 @@
 
 use clap::builder::TypedValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
-use model::SystemId;
 use model::command::Queue;
+use model::{Millis, SystemId};
 use process::settings::Worker;
 use std::time::Duration;
 
@@ -73,10 +73,14 @@ impl Role {
 
 #[derive(Args, Debug)]
 pub(crate) struct MigrateArguments {
-    /// Use after restoring the database, before any API starts: numbers continue far above those in
-    /// the copy.
+    /// Use after restoring the database without the journal, before any API starts: numbers
+    /// continue far above those in the copy.
     #[arg(long)]
     pub(crate) after_restore: bool,
+    /// Never replay what was accepted after TIME, such as 2026-01-02T03:04:05Z. Use it before any
+    /// worker starts. Deletes this system's data in Redis and its search index.
+    #[arg(long, value_name = "TIME", requires = "after_restore", value_parser = time)]
+    pub(crate) replay_until: Option<Millis>,
     /// Record which system uses the database, and fail if another one does.
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub(crate) owner: Option<String>,
@@ -144,6 +148,10 @@ pub(crate) struct Selection {
     /// All current dead letters.
     #[arg(long)]
     pub(crate) all: bool,
+}
+
+fn time(text: &str) -> Result<Millis, &'static str> {
+    Millis::parse_rfc3339(text).ok_or("write a time with its zone, such as 2026-01-02T03:04:05Z")
 }
 
 #[cfg(test)]

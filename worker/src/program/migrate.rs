@@ -1,11 +1,13 @@
 //! `chat-worker migrate`: updates the database schema. After a restore, it also raises all numbers
-//! above those that may have been given out since the backup.
+//! above those that may have been given out since the backup, and can end the replay at a time.
 
 use crate::args::MigrateArguments;
 use adapters::mysql_settings;
 use adapters::sql::{self, DatabaseOwner, RaisedSequences, SeparatedCopy};
-use anyhow::Result;
+use anyhow::{Result, bail};
 use model::endpoint::Servers;
+use model::{Millis, clock};
+use ops::journal;
 use ports::retry::retry;
 
 pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> Result<()> {
@@ -33,12 +35,35 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
             "The database now has the system id {id} instead of {previous}. {disabled_webhooks} webhooks were disabled.\n"
         ));
     }
+    if let Some(until) = arguments.replay_until {
+        omit_after(servers, until).await?;
+        text.push_str(&format!(
+            "What was accepted after {} is omitted from the journal.\n",
+            until.to_rfc3339()
+        ));
+    }
     if arguments.after_restore {
         let RaisedSequences { scopes, by } = sql::after_restore(&mysql).await?;
+        let next = match arguments.replay_until {
+            Some(_) => "start the workers, which replay the journal, and then the API",
+            None => "start the workers, then the API, and run `chat-worker reindex`",
+        };
         text.push_str(&format!(
             "{scopes} number sequences now continue {by} higher. `../gaps` lists the skipped numbers as `block_lost`.\n\
-             Next: start the workers, then the API, and run `chat-worker reindex`.\n"
+             Keys that were revoked and members that were removed since the backup are back: revoke and remove them again.\n\
+             Next: {next}.\n"
         ));
     }
     process::print(&text)
+}
+
+/// Redis and the index know what is omitted, such as a deleted chat, so they start again.
+async fn omit_after(servers: &Servers, until: Millis) -> Result<()> {
+    let cluster = crate::identified(servers).await?;
+    let Some(ports) = &cluster.worker_ports.journal else {
+        bail!("--replay-until needs the journal, but CHAT_JOURNAL is off");
+    };
+    cluster.queue.check().await?;
+    journal::omit_after(ports, until, clock::now()).await?;
+    Ok(cluster.discard_derived_data().await?)
 }

@@ -6,7 +6,7 @@ use crate::args::ReconcileArguments;
 use adapters::Cluster;
 use anyhow::Result;
 use model::clock;
-use ops::{counts, gaps, live};
+use ops::{counts, gaps, journal, live};
 use process::shutdown;
 use telemetry::metrics;
 
@@ -47,7 +47,12 @@ async fn pass(cluster: &Cluster) -> Result<String> {
     cluster.queue.check().await?;
     let purged = counts::purge(&*ports.store, &*ports.publisher).await?;
     let now = clock::now();
-    let gaps = gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?;
+    let gaps = if journal::is_database_complete(ports.journal.as_ref(), now).await? {
+        gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?
+    } else {
+        tracing::warn!("no gaps are explained until a worker for messages has checked the journal");
+        0
+    };
     live::remove_old_changes(&*ports.store, now).await?;
     metrics::reconciled(now);
     Ok(format!(

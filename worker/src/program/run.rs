@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use model::clock;
 use model::command::Queue;
 use model::endpoint::Servers;
+use model::error::Error;
 use ops::index::INDEXING_TIMEOUT;
 use ops::{Ops, reindex};
 use ports::Rebuild;
@@ -17,10 +18,13 @@ use process::{AdminServer, shutdown};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// How long shutdown may take after the stop signal. Finishing the delivered commands takes far
 /// less.
 const STOP_TIMEOUT: Duration = Duration::from_secs(50);
+/// The pause after the broker did not answer.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two checks that the search index exists.
 const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -44,6 +48,10 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
         let sender = Ops::new(cluster.ports.clone()).webhook_sender(client);
         tokio::spawn(worker::send_webhooks(sender, stop.clone()))
     });
+    let _applies_limits = role
+        .queues()
+        .contains(&Queue::Messages)
+        .then(|| AbortOnDropHandle::new(tokio::spawn(apply_journal_limits(cluster.clone()))));
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());
 
     cluster.stopped(&stop).await;
@@ -68,6 +76,19 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     let stopped = admin.stop_after(shutdown, STOP_TIMEOUT, consequence).await;
     cluster.identity().check_unchanged()?;
     stopped
+}
+
+/// Tries until the broker has answered. The journal works with its old limits, too.
+async fn apply_journal_limits(cluster: Cluster) {
+    loop {
+        match cluster.queue.apply_journal_limits().await {
+            Ok(()) => return,
+            Err(error @ Error::Invalid { .. }) => {
+                return tracing::error!(%error, "the journal keeps its old limits");
+            }
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+        }
+    }
 }
 
 /// Creates the search index whenever it is missing, and fills it from the database. Replaces one

@@ -27,6 +27,19 @@ pub(super) struct DeadLetterHeaders {
     pub(super) worker_version: Option<String>,
 }
 
+impl DeadLetterHeaders {
+    /// For a dead letter that this program makes.
+    pub(super) fn new(reason: &str, error: String, source: &str, attempts: u32) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            error: Some(error),
+            source: Some(source.to_owned()),
+            attempts,
+            worker_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+        }
+    }
+}
+
 /// A dead letter with this command.
 pub(super) fn dead_letter(command: Vec<u8>, cause: &DeadLetterHeaders) -> Outgoing {
     let source = cause.source.as_deref().unwrap_or_default();

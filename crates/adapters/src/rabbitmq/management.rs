@@ -10,6 +10,7 @@ use model::error::{Error, Result};
 use model::{InvalidValue, Millis};
 use secrecy::ExposeSecret;
 use serde::Deserialize;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,6 +73,24 @@ impl Management {
         })
     }
 
+    /// Sets the policy for one queue, which is named like it, or removes that policy.
+    pub(super) async fn set_policy(&self, queue: &str, definition: Option<&Value>) -> Result<()> {
+        let mut url = self.queues.clone();
+        url.set_query(None);
+        url.set_path(&self.queues.path().replace("/api/queues/", "/api/policies/"));
+        url.set_path(&format!("{}/{queue}", url.path()));
+        let request = match definition {
+            Some(definition) => self.client.put(url).json(&json!({ "pattern": pattern(queue), "apply-to": "queues", "definition": definition })),
+            None => self.client.delete(url),
+        };
+        request
+            .send()
+            .await
+            .and_then(reqwest::Response::error_for_status)
+            .map(drop)
+            .map_err(|error| Error::unavailable("queue", error.without_url()))
+    }
+
     /// The number of messages in each queue of this virtual host.
     pub(super) async fn depths(&self) -> Result<Vec<Depth>> {
         let unavailable = |error: reqwest::Error| {
@@ -99,6 +118,11 @@ impl From<QueueFigures> for Depth {
             unacked: figures.messages_unacknowledged,
         }
     }
+}
+
+/// The pattern of a policy that applies to this queue only.
+pub(super) fn pattern(queue: &str) -> String {
+    format!("^{}$", queue.replace('.', "\\."))
 }
 
 fn client(endpoint: &Endpoint) -> reqwest::Result<reqwest::Client> {

@@ -101,7 +101,7 @@ impl Slot for RabbitSlot {
 }
 
 impl Inner {
-    fn result(&self, outcome: PublishOutcome) -> Result<()> {
+    pub(super) fn result(&self, outcome: PublishOutcome) -> Result<()> {
         match outcome {
             PublishOutcome::Confirmed => Ok(()),
             PublishOutcome::Refused => Err(Error::Busy("the queue is full".into())),

@@ -78,13 +78,7 @@ impl ReceivedMessage {
     }
 
     pub(super) fn dead_letter_headers(&self, reason: &str, error: String) -> DeadLetterHeaders {
-        DeadLetterHeaders {
-            reason: reason.to_owned(),
-            error: Some(error),
-            source: Some(self.queue.to_owned()),
-            attempts: self.previous_deliveries,
-            worker_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-        }
+        DeadLetterHeaders::new(reason, error, self.queue, self.previous_deliveries)
     }
 }
 

@@ -5,11 +5,13 @@
 
 use super::connection::describe;
 use super::message::text;
+use super::stream_limits;
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ErrorKind, ExchangeKind};
-use model::command::Queue;
 pub(super) use model::command::{DEAD, SUSPECT, UNROUTED};
+use model::command::{JOURNAL, Queue};
+use model::endpoint::JournalLimits;
 
 /// The exchange for commands. The routing key is the name of the queue.
 pub(super) const COMMANDS: &str = "chat.cmd";
@@ -35,6 +37,14 @@ pub(super) const SUSPECT_LIMIT: u32 = 3;
 /// So high because reading dead letters requeues them, which the broker counts too.
 const DEAD_LIMIT: i64 = 1_000_000;
 
+/// How much the queues and the journal may hold.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) max_queue_bytes: u64,
+    /// `None` if the journal is off.
+    pub(super) journal: Option<JournalLimits>,
+}
+
 /// Why the exchanges and queues cannot be used as they are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TopologyProblem {
@@ -58,7 +68,7 @@ impl TopologyProblem {
 /// nothing, and fails if an exchange or a queue does not exist.
 pub(super) async fn declare(
     connection: &Connection,
-    max_queue_bytes: u64,
+    limits: Limits,
     passive: bool,
 ) -> Result<(), TopologyProblem> {
     let channel = channel(connection).await?;
@@ -86,7 +96,11 @@ pub(super) async fn declare(
             ..QueueDeclareOptions::default()
         };
         channel
-            .queue_declare(name.into(), options, arguments(name, max_queue_bytes))
+            .queue_declare(
+                name.into(),
+                options,
+                arguments(name, limits.max_queue_bytes),
+            )
             .await
             .map_err(|error| problem("queue", name, &error))?;
         if passive {
@@ -109,6 +123,74 @@ pub(super) async fn declare(
             .await
             .map_err(|error| problem("queue", name, &error))?;
     }
+    close(&channel).await;
+    match limits.journal {
+        Some(limits) => declare_journal(connection, limits, passive).await,
+        None => Ok(()),
+    }
+}
+
+/// The stream has an exchange of its own, without an alternate one: an entry that does not reach
+/// the stream must not be confirmed. An existing stream is kept whatever its limits are.
+async fn declare_journal(
+    connection: &Connection,
+    limits: JournalLimits,
+    passive: bool,
+) -> Result<(), TopologyProblem> {
+    let found = declare_stream(connection, limits, true).await;
+    if !passive && matches!(found, Err(TopologyProblem::Missing(_))) {
+        declare_stream(connection, limits, false)
+            .await
+            .map_err(|refused| {
+                let fix = "if the broker has no streams, set CHAT_JOURNAL=off";
+                match refused {
+                    TopologyProblem::Different(why) => {
+                        TopologyProblem::Different(format!("{why}; {fix}"))
+                    }
+                    other => other,
+                }
+            })?;
+    } else {
+        found?;
+    }
+    let channel = channel(connection).await?;
+    let options = ExchangeDeclareOptions {
+        passive,
+        durable: true,
+        ..ExchangeDeclareOptions::default()
+    };
+    let none = FieldTable::default;
+    let declared = channel.exchange_declare(JOURNAL.into(), ExchangeKind::Fanout, options, none());
+    declared
+        .await
+        .map_err(|error| problem("exchange", JOURNAL, &error))?;
+    if !passive {
+        let options = QueueBindOptions::default();
+        let bound = channel.queue_bind(JOURNAL.into(), JOURNAL.into(), "".into(), options, none());
+        bound
+            .await
+            .map_err(|error| problem("stream", JOURNAL, &error))?;
+    }
+    close(&channel).await;
+    Ok(())
+}
+
+/// `Different` if the stream exists with other limits, unless `passive`.
+pub(super) async fn declare_stream(
+    connection: &Connection,
+    limits: JournalLimits,
+    passive: bool,
+) -> Result<(), TopologyProblem> {
+    let channel = channel(connection).await?;
+    let options = QueueDeclareOptions {
+        passive,
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    let declared = channel.queue_declare(JOURNAL.into(), options, stream_limits::arguments(limits));
+    declared
+        .await
+        .map_err(|error| problem("stream", JOURNAL, &error))?;
     close(&channel).await;
     Ok(())
 }

@@ -3,7 +3,7 @@
 //! API only checks, and reports that it is not ready.
 
 use super::connection::Link;
-use super::topology::{self, TopologyProblem};
+use super::topology::{self, Limits, TopologyProblem};
 use lapin::Connection;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ pub(super) struct TopologyCheck {
     state: Arc<watch::Sender<TopologyState>>,
     requested: Arc<Notify>,
     declares: Arc<AtomicBool>,
-    max_queue_bytes: u64,
+    pub(super) limits: Limits,
     /// Held during a check, because RabbitMQ says that a queue exists while it is still starting it
     /// for another channel.
     checking: Arc<Mutex<()>>,
@@ -38,14 +38,14 @@ impl TopologyCheck {
     pub(super) fn start(
         link: Link,
         declares: bool,
-        max_queue_bytes: u64,
+        limits: Limits,
         stop: CancellationToken,
     ) -> Self {
         let check = Self {
             state: Arc::new(watch::channel(TopologyState::Unchecked).0),
             requested: Arc::default(),
             declares: Arc::new(AtomicBool::new(declares)),
-            max_queue_bytes,
+            limits,
             checking: Arc::default(),
         };
         let task = check.clone();
@@ -119,7 +119,7 @@ impl TopologyCheck {
         declares: bool,
     ) -> Result<(), TopologyProblem> {
         let _checking = self.checking.lock().await;
-        let result = topology::declare(connection, self.max_queue_bytes, !declares).await;
+        let result = topology::declare(connection, self.limits, !declares).await;
         self.record(&result);
         result
     }

@@ -1,5 +1,6 @@
 //! `Applications` and `ApplicationRecords`: applications and their keys.
 
+use super::bind::Bind;
 use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged};
 use super::list::{ListQuery, page};
 use super::statement::insert;
@@ -14,6 +15,10 @@ use ports::{
     NewApplication,
 };
 use sqlx::any::AnyRow;
+
+/// Selects the columns that `key_record` reads.
+pub(super) const SELECT_KEYS: &str =
+    "SELECT key_id, hash, access, created_at, expires_at, revoked_at FROM api_keys";
 
 /// The columns that `application` reads from `applications a`. The same statement counts the chats.
 fn application_columns() -> String {
@@ -40,7 +45,8 @@ fn quota_columns() -> String {
 #[async_trait]
 impl Applications for SqlStore {
     async fn create_application(&self, new: NewApplication) -> Result<Creation> {
-        self.write(async |tx| create(tx, &new).await).await
+        self.write_application(async |tx| create(tx, &new).await)
+            .await
     }
 
     async fn application(&self, tenant: TenantId) -> Result<Option<Application>> {
@@ -88,7 +94,7 @@ impl Applications for SqlStore {
         let sql = format!(
             "UPDATE applications SET name = ?, updated_at = ? WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_one(sql, (name, now, tenant)).await
+        self.update_application(tenant, sql, (name, now)).await
     }
 
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool> {
@@ -97,7 +103,8 @@ impl Applications for SqlStore {
             "UPDATE applications SET quota_messages = ?, quota_bytes = ?, updated_at = ? \
              WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_one(sql, (messages, bytes, now, tenant)).await
+        self.update_application(tenant, sql, (messages, bytes, now))
+            .await
     }
 
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
@@ -106,7 +113,8 @@ impl Applications for SqlStore {
             "UPDATE applications SET state = {DELETED}, name = '', idem_salt = ?, idem_fingerprint = NULL, \
              updated_at = ? WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_one(sql, ([0_u8; 32], now, tenant)).await
+        self.update_application(tenant, sql, ([0_u8; 32], now))
+            .await
     }
 
     async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool> {
@@ -132,15 +140,11 @@ impl ApplicationRecords for SqlStore {
         };
         let mut row = ColumnReader::over(&row);
         let app = row.app()?;
-        let salt: Vec<u8> = row.get()?;
+        let idem_salt = row.salt()?;
         let (quota, used) = quota_and_usage(&mut row)?;
-        let sql = "SELECT key_id, hash, access, created_at, expires_at, revoked_at FROM api_keys \
-                   WHERE app_id = ? ORDER BY created_at, key_id";
+        let sql = format!("{SELECT_KEYS} WHERE app_id = ? ORDER BY created_at, key_id");
         let rows = self.fetch_all(sql, app).await?;
         let keys = rows.iter().map(key_record).collect::<Result<_>>()?;
-        let idem_salt = salt
-            .try_into()
-            .map_err(|_| damaged("an idempotency salt"))?;
         Ok(Some(ApplicationRecord {
             app,
             token,
@@ -153,6 +157,20 @@ impl ApplicationRecords for SqlStore {
 }
 
 impl SqlStore {
+    /// Executes an UPDATE whose last parameter is the application; returns whether it found it.
+    async fn update_application(
+        &self,
+        tenant: TenantId,
+        sql: String,
+        values: impl Bind,
+    ) -> Result<bool> {
+        self.write_application(async |tx| {
+            let is_found = tx.run(sql, (values, tenant)).await? > 0;
+            Ok((is_found, is_found.then_some(tenant.app())))
+        })
+        .await
+    }
+
     /// `created_at` and `app_id` of the last application before `start`, or `None` if no
     /// application comes before it. Deleted applications keep their place.
     async fn position_before(&self, start: ApplicationsStart) -> Result<Option<[i64; 2]>> {
@@ -179,22 +197,25 @@ impl SqlStore {
     }
 }
 
-async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
+/// Also returns the application to journal. That is the existing one for a repetition, because the
+/// first request may have ended before it was journaled.
+async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<AppId>)> {
     if let Some((idem_key, _)) = &new.idem_key {
         let sql = format!(
-            "SELECT state, token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
+            "SELECT app_id, state, token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
             tx.dialect().lock
         );
         if let Some(row) = tx.fetch_optional(sql, &idem_key).await? {
             let mut row = ColumnReader::over(&row);
+            let app = Some(row.app()?);
             if row.state()? == State::Deleted {
-                return Ok(Creation::Deleted);
+                return Ok((Creation::Deleted, app));
             }
             let token = row.token()?;
             let fingerprint = row
                 .fingerprint()?
                 .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
-            return Ok(Creation::Existing { token, fingerprint });
+            return Ok((Creation::Existing { token, fingerprint }, app));
         }
     }
     let columns = [
@@ -221,7 +242,7 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<Creation> {
     );
     tx.run(insert("applications", &columns, 1), values).await?;
     insert_key(tx, new.app, &new.key).await?;
-    Ok(Creation::Created)
+    Ok((Creation::Created, Some(new.app)))
 }
 
 /// Locks the row of an application until the transaction ends; returns whether the application is
@@ -252,7 +273,7 @@ async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> 
     Ok(true)
 }
 
-async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
+pub(super) async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
     let KeyRecord {
         id,
         hash,
@@ -283,7 +304,7 @@ async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
     Ok(())
 }
 
-fn key_record(row: &AnyRow) -> Result<KeyRecord> {
+pub(super) fn key_record(row: &AnyRow) -> Result<KeyRecord> {
     let mut row = ColumnReader::over(row);
     let id: String = row.get()?;
     let hash: Vec<u8> = row.get()?;

@@ -161,6 +161,11 @@ impl<'r> ColumnReader<'r> {
             .transpose()
     }
 
+    pub(super) fn salt(&mut self) -> Result<[u8; 32]> {
+        let salt: Vec<u8> = self.get()?;
+        salt.try_into().map_err(|_| damaged("an idempotency salt"))
+    }
+
     pub(super) fn token(&mut self) -> Result<Token> {
         let text: String = self.get()?;
         Token::parse(&text).ok_or_else(|| damaged("a token"))

@@ -1,8 +1,11 @@
-//! Continues every sequence far higher after the database was restored from a backup, because the
-//! numbers that were taken since the backup are not known. Webhooks start again.
+//! Continues every sequence far higher after the database went back, because not all numbers that
+//! were taken since are known. Webhooks start again.
+//!
+//! This is one row in `restores`, however many chats there are. Each sequence jumps when it is
+//! next used (`sequences.rs`).
 
 use super::Tx;
-use super::decode::ColumnReader;
+use super::decode::{ColumnReader, damaged};
 use super::statement::insert;
 use model::error::Result;
 use model::{Millis, Scope};
@@ -12,26 +15,77 @@ const LAST_CHANGE: &str = "SELECT MAX(at) FROM (SELECT MAX(updated_at) AS at FRO
      UNION ALL SELECT MAX(updated_at) FROM chats UNION ALL SELECT MAX(updated_at) FROM messages) newest";
 
 /// Sequences jump by at least this much after a restore.
-const MIN_JUMP: i64 = 1_000_000;
+const MIN_JUMP: u64 = 1_000_000;
 /// And by this much more for each second since the backup, so that the numbers of an earlier
 /// restore of the same backup are not given again.
-const JUMP_PER_SECOND: i64 = 1_000;
+const JUMP_PER_SECOND: u64 = 1_000;
 
-/// Selects where a sequence without a row starts: 0 or NULL, unless it belongs to something older
-/// than a restore. Returns the statement and its values.
-pub(super) fn lost_numbers(scope: Scope) -> (String, Vec<i64>) {
-    let (parent, condition, ids) = match scope {
-        Scope::Chats(app) => ("applications", "p.app_id = ?", vec![app.get()]),
-        Scope::Messages(chat) | Scope::Revs(chat) => {
-            let ids = vec![chat.app.get(), chat.number.as_i64()];
-            ("chats", "p.app_id = ? AND p.number = ?", ids)
+/// All restores so far.
+#[derive(Clone, Copy)]
+pub(super) struct Restores {
+    /// By how much they raise every sequence.
+    pub(super) raised: u64,
+    last_at: Millis,
+}
+
+impl Restores {
+    pub(super) async fn read(tx: &mut Tx) -> Result<Self> {
+        let sql = "SELECT COALESCE(MAX(raised), 0), COALESCE(MAX(restored_at), 0) FROM restores";
+        let row = tx.fetch_optional(sql, ()).await?;
+        let row = row.ok_or_else(|| damaged("a MAX without a row"))?;
+        let mut row = ColumnReader::over(&row);
+        Ok(Self {
+            raised: row.count()?,
+            last_at: row.millis()?,
+        })
+    }
+
+    /// Where a sequence without a row starts. It may have had one if its chat or application is
+    /// older than the last restore, or is not stored while the journal is being replayed.
+    pub(super) async fn start_of(self, tx: &mut Tx, scope: Scope) -> Result<u64> {
+        if self.raised == 0 {
+            return Ok(0);
         }
-    };
-    let sql = format!(
-        "SELECT MAX(r.raised_by) FROM restores r, {parent} p \
-         WHERE p.created_at <= r.restored_at AND {condition}"
-    );
-    (sql, ids)
+        // The time of a stub is that of something that came after the create.
+        let parent = match scope {
+            Scope::Chats(app) => {
+                let sql = "SELECT created_at, 0 FROM applications WHERE app_id = ?";
+                tx.fetch_optional(sql, app).await?
+            }
+            Scope::Messages(chat) | Scope::Revs(chat) => {
+                let sql = "SELECT created_at, CASE WHEN uid IS NULL THEN 1 ELSE 0 END FROM chats \
+                           WHERE app_id = ? AND number = ?";
+                tx.fetch_optional(sql, chat).await?
+            }
+        };
+        if let Some(row) = parent {
+            let mut row = ColumnReader::over(&row);
+            let (created_at, is_stub) = (row.millis()?, row.flag()?);
+            if created_at <= self.last_at {
+                return Ok(self.raised);
+            } else if !is_stub {
+                return Ok(0);
+            }
+        }
+        let sql = "SELECT id FROM journal_cursor WHERE is_replaying = 1";
+        let replaying = tx.fetch_optional(sql, ()).await?;
+        Ok(replaying.map_or(0, |_| self.raised))
+    }
+}
+
+/// Records that the commits since `since` are lost. Returns by how much sequences jump for that.
+/// `Conflict` if another transaction records the same.
+pub(super) async fn record_restore(tx: &mut Tx, since: Millis, now: Millis) -> Result<u64> {
+    let age_ms = u64::try_from(now.get() - since.get()).unwrap_or(0);
+    let by = MIN_JUMP + JUMP_PER_SECOND * (age_ms / 1_000 + 1);
+    let raised = Restores::read(tx).await?.raised + by;
+    let sql = insert("restores", &["raised", "restored_at"], 1);
+    tx.run(sql, (raised, now)).await?;
+    // Receivers may know changes that are lost now, and would ignore new ones at the same
+    // positions. No log contains the raised position, so each receiver gets a `reset`.
+    let sql = "UPDATE webhooks SET last = last + ?, lease = lease + 1";
+    tx.run(sql, by).await?;
+    Ok(by)
 }
 
 /// How far the sequences were raised.
@@ -39,28 +93,21 @@ pub(super) fn lost_numbers(scope: Scope) -> (String, Vec<i64>) {
 pub struct RaisedSequences {
     pub scopes: u64,
     /// More numbers than can have been taken since the backup, in any scope.
-    pub by: i64,
+    pub by: u64,
 }
 
-/// Raises every sequence and records the jumps. A scope whose first number was taken after the
-/// backup has no sequence in it, or is still in a queue: `lost_numbers` finds out where it
-/// continues.
+/// Records a restore, and lets every sequence that has a row jump at once, so that the numbers of
+/// what is lost for good become gaps. Nothing else may write meanwhile.
 pub(super) async fn raise_every_sequence(tx: &mut Tx, now: Millis) -> Result<RaisedSequences> {
     let last_change = match tx.fetch_optional(LAST_CHANGE, ()).await? {
-        Some(row) => ColumnReader::over(&row).get::<Option<i64>>()?,
+        Some(row) => ColumnReader::over(&row).optional_millis()?,
         None => None,
     };
-    let age_ms = last_change.map_or(0, |at| (now.get() - at).max(0));
-    let by = MIN_JUMP + JUMP_PER_SECOND * (age_ms / 1_000 + 1);
-    let sql = "INSERT INTO number_jumps (scope, at) SELECT scope, hi + ? FROM sequences";
-    tx.run(sql, by).await?;
-    let raise = "UPDATE sequences SET hi = hi + ?";
-    let scopes = tx.run(raise, by).await?;
-    // Receivers may know changes that are lost now, and would ignore new ones at the same
-    // positions. No log contains the raised position, so each receiver gets a `reset`.
-    let sql = "UPDATE webhooks SET last = last + ?, lease = lease + 1";
-    tx.run(sql, by).await?;
-    let sql = insert("restores", &["restored_at", "raised_by"], 1);
-    tx.run(sql, (now, by)).await?;
+    let by = record_restore(tx, last_change.unwrap_or(now), now).await?;
+    let raised = Restores::read(tx).await?.raised;
+    let sql = "INSERT INTO number_jumps (scope, at) SELECT scope, hi + ? - raised FROM sequences";
+    tx.run(sql, raised).await?;
+    let sql = "UPDATE sequences SET hi = hi + ? - raised, raised = ?";
+    let scopes = tx.run(sql, (raised, raised)).await?;
     Ok(RaisedSequences { scopes, by })
 }

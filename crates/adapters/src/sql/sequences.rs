@@ -1,30 +1,43 @@
 //! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound
 //! to.
 
+use super::commits::record_commit;
 use super::decode::{ColumnReader, damaged, stored_request};
-use super::restore::lost_numbers;
+use super::restore::Restores;
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
 use ports::{Block, BlockRequest, Sequences, StoredRequest, UnusedNumbers};
-use sqlx::any::AnyRow;
+use std::collections::BTreeMap;
 
 #[async_trait]
 impl Sequences for SqlStore {
     async fn reserve(&self, requests: &[BlockRequest]) -> Result<Vec<Block>> {
-        self.write(async |tx| reserve_all(tx, requests).await).await
+        let commit = self.new_commit();
+        let reserve = async |tx: &mut Tx| {
+            let blocks = reserve_all(tx, requests).await?;
+            if let Some(commit) = commit {
+                record_commit(tx, commit).await?;
+            }
+            Ok(blocks)
+        };
+        let blocks = self.write(reserve).await?;
+        if let Some(commit) = commit {
+            let ends = requests.iter().zip(&blocks);
+            self.journal_reservation(
+                commit,
+                ends.map(|(one, block)| (one.scope, block.hi)).collect(),
+            );
+        }
+        Ok(blocks)
     }
 
     async fn high(&self, scope: Scope) -> Result<u64> {
         let sql = "SELECT hi FROM sequences WHERE scope = ?";
         let row = self.fetch_optional(sql, scope).await?;
-        if let Some(row) = row {
-            return ColumnReader::over(&row).count();
-        }
-        let (sql, values) = lost_numbers(scope);
-        read_lost_numbers(self.fetch_optional(sql, values).await?)
+        row.map_or(Ok(0), |row| ColumnReader::over(&row).count())
     }
 
     async fn give_back(&self, unused: &[UnusedNumbers]) -> Result<()> {
@@ -49,63 +62,79 @@ async fn reserve_all(tx: &mut Tx, requests: &[BlockRequest]) -> Result<Vec<Block
     let mut in_order: Vec<usize> = (0..requests.len()).collect();
     in_order.sort_by_key(|index| requests[*index].scope.key());
     let mut blocks = vec![Block { lo: 0, hi: 0 }; requests.len()];
+    let restores = Restores::read(tx).await?;
     for index in in_order {
-        blocks[index] = reserve(tx, &requests[index]).await?;
+        let request = &requests[index];
+        let block =
+            raise_sequence(tx, restores, request.scope, request.at_least, request.size).await?;
+        if block.lo != 0 && request.expected_lo != Some(block.lo) {
+            mark_jump(tx, request.scope, block.lo).await?;
+        }
+        blocks[index] = block;
     }
     Ok(blocks)
 }
 
-async fn reserve(tx: &mut Tx, request: &BlockRequest) -> Result<Block> {
-    let (lo, hi) = raise_sequence(tx, request.scope, request.at_least, request.size).await?;
-    if lo != 0 && request.expected_lo != Some(lo) {
-        mark_jump(tx, request.scope, lo).await?;
-    }
-    Ok(Block { lo, hi })
+/// Raises each sequence to at least this number. It also makes the jumps of restores.
+pub(super) async fn restore(tx: &mut Tx, ends: &BTreeMap<Scope, u64>) -> Result<()> {
+    let empty_block = |(scope, end): (&Scope, &u64)| BlockRequest {
+        scope: *scope,
+        size: 0,
+        expected_lo: None,
+        at_least: *end,
+    };
+    let requests: Vec<_> = ends.iter().map(empty_block).collect();
+    reserve_all(tx, &requests).await.map(drop)
 }
 
-/// Takes the next number of a scope without reserving a block, so no jump is marked either.
+/// Takes the next number of a scope without reserving a block.
 pub(super) async fn next_number(tx: &mut Tx, scope: Scope) -> Result<Number> {
-    let (_, hi) = raise_sequence(tx, scope, 0, 1).await?;
-    Number::new(hi).ok_or_else(|| damaged("a sequence beyond 2^53-1"))
+    let restores = Restores::read(tx).await?;
+    let block = raise_sequence(tx, restores, scope, 0, 1).await?;
+    Number::new(block.hi).ok_or_else(|| damaged("a sequence beyond 2^53-1"))
 }
 
-/// Raises a sequence to `at_least`, and then `by` more. Returns its end before and after that step.
-async fn raise_sequence(tx: &mut Tx, scope: Scope, at_least: u64, by: u32) -> Result<(u64, u64)> {
+/// Lets a sequence jump for the restores since its last use, and to `at_least`. Then takes the next
+/// `size` numbers.
+async fn raise_sequence(
+    tx: &mut Tx,
+    restores: Restores,
+    scope: Scope,
+    at_least: u64,
+    size: u32,
+) -> Result<Block> {
     let sql = format!(
-        "SELECT hi FROM sequences WHERE scope = ?{}",
+        "SELECT hi, raised FROM sequences WHERE scope = ?{}",
         tx.dialect().lock
     );
     let row = tx.fetch_optional(sql, scope).await?;
-    let is_new = row.is_none();
-    let lo = match row {
-        Some(row) => ColumnReader::over(&row).count()?,
-        None => {
-            let (sql, values) = lost_numbers(scope);
-            read_lost_numbers(tx.fetch_optional(sql, values).await?)?
+    let (end, jump, raised) = match &row {
+        Some(row) => {
+            let mut row = ColumnReader::over(row);
+            let (end, applied) = (row.count()?, row.count()?);
+            // A transaction that held the lock may have applied a newer restore.
+            let raised = restores.raised.max(applied);
+            (end, raised - applied, raised)
         }
+        None => (0, restores.start_of(tx, scope).await?, restores.raised),
     };
-    let lo = lo.max(at_least);
-    let hi = lo + u64::from(by);
+    let lo = (end + jump).max(at_least);
+    let hi = lo + u64::from(size);
     if hi > Number::MAX.get() {
         return Err(Error::invalid(
             "scope",
             InvalidValue::new("all 2^53-1 numbers are used", "start another chat"),
         ));
     }
-    if is_new {
-        let sql = insert("sequences", &["scope", "hi"], 1);
-        tx.run(sql, (scope, hi)).await?;
-    } else {
-        let sql = "UPDATE sequences SET hi = ? WHERE scope = ?";
-        tx.run(sql, (hi, scope)).await?;
+    let sql = match row {
+        Some(_) => "UPDATE sequences SET hi = ?, raised = ? WHERE scope = ?".to_owned(),
+        None => insert("sequences", &["hi", "raised", "scope"], 1),
+    };
+    tx.run(sql, (hi, raised, scope)).await?;
+    if lo > end {
+        mark_jump(tx, scope, lo).await?;
     }
-    Ok((lo, hi))
-}
-
-fn read_lost_numbers(row: Option<AnyRow>) -> Result<u64> {
-    let numbers = row.map(|row| ColumnReader::over(&row).get::<Option<i64>>());
-    let numbers = numbers.transpose()?.flatten().unwrap_or(0);
-    u64::try_from(numbers).map_err(Error::internal)
+    Ok(Block { lo, hi })
 }
 
 async fn mark_jump(tx: &mut Tx, scope: Scope, at: u64) -> Result<()> {

@@ -5,6 +5,7 @@
 
 use super::bind::Bind;
 use super::changes::log_changes;
+use super::commits::record_commit;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
 use super::gaps::explained;
@@ -165,7 +166,12 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         changes,
         outcomes: _,
         index: _,
+        aliases: _,
+        commit,
     } = plan;
+    if let Some(commit) = commit {
+        record_commit(tx, *commit).await?;
+    }
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());
         tx.run(sql, chunk).await?;

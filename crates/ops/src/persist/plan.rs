@@ -68,7 +68,14 @@ pub fn plan(commands: &[Command], existing: &ExistingRows, now: Millis) -> Plan 
         .iter()
         .map(|command| copy.apply_command(command))
         .collect();
-    copy.into_plan(outcomes)
+    let aliases = commands.iter().filter_map(|command| match command {
+        Command::CreateMessage(create) => Some((create.key, copy.message(create.key)?.alias_of?)),
+        _ => None,
+    });
+    Plan {
+        aliases: aliases.collect(),
+        ..copy.into_plan(outcomes)
+    }
 }
 
 /// The rows after the commands applied so far. The maps are sorted, so that the same batch gives

@@ -5,7 +5,7 @@
 
 use super::plan::{keys, keys_if_new, plan};
 use backon::Retryable;
-use model::command::{Command, Queue};
+use model::command::{Command, DeadLetterReason, Queue};
 use model::error::Error;
 use model::rows::{CommandOutcome, ExistingRows, Plan};
 use model::{MessageKey, clock};
@@ -36,6 +36,26 @@ pub enum CommandResult {
     Failed(String),
     /// The command was not committed, as far as is known. It may be retried.
     NotDone(Error),
+}
+
+impl CommandResult {
+    /// Why the command must become a dead letter, if it must.
+    pub fn dead_letter(&self) -> Option<(DeadLetterReason, String)> {
+        let (reason, detail) = match self {
+            Self::Done(CommandOutcome::Collision) => (
+                DeadLetterReason::Collision,
+                "another object is stored under this number",
+            ),
+            Self::Done(CommandOutcome::UnknownApplication) => (
+                DeadLetterReason::UnknownApplication,
+                "the database does not contain its application",
+            ),
+            Self::Refused(detail) => (DeadLetterReason::Refused, detail.as_str()),
+            Self::Failed(detail) => (DeadLetterReason::Failed, detail.as_str()),
+            Self::Done(_) | Self::NotDone(_) => return None,
+        };
+        Some((reason, detail.to_owned()))
+    }
 }
 
 /// Stores a batch. Returns one result for each command, in order, and the rows to index.

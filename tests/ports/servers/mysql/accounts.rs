@@ -4,6 +4,7 @@
 
 use super::commands::application;
 use super::database::Database;
+use super::journal::everything_comes_back_also_behind_newer_entries;
 use crate::conformance::{self, Store};
 use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
 use model::error::{Error, Result};
@@ -78,6 +79,7 @@ async fn each_account_is_sufficient_for_its_program(server: &str) {
     let Some(database) = Database::with_own_tables(server).await else {
         return;
     };
+    let database = Arc::new(database);
     let accounts = Accounts::of(&database).await;
     migrate(&accounts.settings("migrate")).await.unwrap();
     check_privileges([
@@ -86,6 +88,8 @@ async fn each_account_is_sufficient_for_its_program(server: &str) {
         accounts.store("reconcile"),
     ])
     .await;
+    let (api, worker) = (accounts.store("api"), accounts.store("worker"));
+    everything_comes_back_also_behind_newer_entries(database.clone(), api, worker).await;
 }
 
 async fn the_account_of_a_system_is_sufficient_for_all_its_programs(server: &str) {
@@ -184,18 +188,18 @@ async fn an_account_has_no_other_privileges(server: &str) {
         .await;
     assert_refused("writing as the API", api.apply(&no_keys, &plan).await);
     assert_refused("folding as the API", api.fold(1).await);
-    for account in ["worker", "reconcile"] {
-        let store = accounts.store(account);
-        let scope = Scope::Chats(app);
-        let request = BlockRequest {
-            scope,
-            size: 1,
-            expected_lo: None,
-            at_least: 0,
-        };
-        assert_refused(account, store.create_application(application()).await);
-        assert_refused(account, store.reserve(&[request]).await);
-    }
+    let reconcile = accounts.store("reconcile");
+    let request = BlockRequest {
+        scope: Scope::Chats(app),
+        size: 1,
+        expected_lo: None,
+        at_least: 0,
+    };
+    assert_refused(
+        "creating",
+        reconcile.create_application(application()).await,
+    );
+    assert_refused("reserving", reconcile.reserve(&[request]).await);
     assert_refused(
         "folding as a worker",
         accounts.store("worker").fold(1).await,

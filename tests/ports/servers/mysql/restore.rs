@@ -49,8 +49,7 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
     assert_eq!(reserve(chats, None).await.hi, 256);
     let RaisedSequences { scopes, by } = after_restore(&database.settings()).await.unwrap();
     assert_eq!(scopes, 1);
-    assert!(by > 1_000_000 + 1_000 * AGE_S, "{by}");
-    let jump = u64::try_from(by).unwrap();
+    assert!(by > 1_000_000 + 1_000 * AGE_S.cast_unsigned(), "{by}");
     let now = clock::now();
     let webhook = store.lease_webhooks(now, now, 1).await.unwrap().remove(0);
     let last = webhook.webhook.state.last;
@@ -75,9 +74,9 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
         (Scope::Messages(chat_with(2)), 0),
     ] {
         let block = reserve(scope, None).await;
-        assert_eq!(block.lo, before + jump, "{scope:?}");
+        assert_eq!(block.lo, before + by, "{scope:?}");
         let jumps = store.jumps(scope, 0, block.hi).await.unwrap();
-        assert_eq!(jumps, [before + jump], "{scope:?}");
+        assert_eq!(jumps, [before + by], "{scope:?}");
     }
     store.close().await;
 }

@@ -111,6 +111,7 @@ impl VirtualHost {
             management: Some(endpoint(self.management.clone())),
             declares: true,
             max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
+            journal: None,
         }
     }
 

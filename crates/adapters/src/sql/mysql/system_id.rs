@@ -49,6 +49,8 @@ impl SqlStore {
         self.write(async |tx| {
             tx.run("UPDATE system_id SET id = ?", id.to_string())
                 .await?;
+            // The copy will have a journal of its own.
+            tx.run("DELETE FROM journal_cursor", ()).await?;
             let disable = "UPDATE webhooks SET enabled = 0, test_requested = 0, last_error = ?, \
                            lease = lease + 1, updated_at = ? WHERE enabled = 1";
             let disabled_webhooks = tx.run(disable, (DISABLED_IN_COPY.to_owned(), now)).await?;

@@ -1,0 +1,81 @@
+//! Reads the part of the journal that one check compares with the database.
+
+use model::error::Result;
+use model::journal::{Entry, EntryKind};
+use model::{Uid, clock};
+use ports::{Cursor, JournalPorts, JournalReader, JournalStart, KEEP_COMMITS_MS};
+
+/// A page ends after this many entries or bytes.
+const PAGE_ENTRIES: usize = 256;
+const PAGE_BYTES: usize = 1 << 20;
+
+/// The entries after the cursor, up to a heartbeat.
+pub(super) struct Pages {
+    reader: Box<dyn JournalReader>,
+    heartbeat: Uid,
+    /// The entry at the cursor is gone, and perhaps some after it.
+    pub(super) is_too_short: bool,
+}
+
+impl Pages {
+    /// Also appends the heartbeat.
+    pub(super) async fn open(
+        ports: &JournalPorts,
+        cursor: Option<Cursor>,
+        heartbeat: Uid,
+    ) -> Result<Self> {
+        let start = cursor.map(|at| JournalStart::Offset(at.offset));
+        // First, because a reader that starts beyond the end gets only what is appended later.
+        let reader = ports.journal.read(start.unwrap_or(JournalStart::First));
+        let mut pages = Self {
+            reader: reader.await?,
+            heartbeat,
+            is_too_short: false,
+        };
+        let now = clock::now();
+        let entry = Entry::new(heartbeat, now, EntryKind::Heartbeat);
+        ports.journal.append(&entry).await?;
+        if let Some(cursor) = cursor
+            && !pages.skip_through(cursor).await?
+        {
+            tracing::error!(
+                last_checked = cursor.written_at.to_rfc3339(),
+                "the journal does not reach back to its last check, because entries have expired \
+                 or it was replaced; if the database has lost commits since, they may be lost for good"
+            );
+            // The ids of older transactions are removed, so these would look lost.
+            let start = cursor.written_at.min(now).plus(-KEEP_COMMITS_MS / 2);
+            pages.reader = ports.journal.read(JournalStart::Time(start)).await?;
+            pages.is_too_short = true;
+        }
+        Ok(pages)
+    }
+
+    /// Returns whether the entry at the cursor is in the journal.
+    async fn skip_through(&mut self, cursor: Cursor) -> Result<bool> {
+        loop {
+            let (offset, entry) = self.reader.next().await?;
+            if entry.commits.contains(&self.heartbeat) {
+                return Ok(false);
+            }
+            if offset >= cursor.offset {
+                let written_at = entry.written_at;
+                return Ok(Cursor { offset, written_at } == cursor);
+            }
+        }
+    }
+
+    /// At least one entry, with its offset. The last page ends with the heartbeat.
+    pub(super) async fn next(&mut self) -> Result<Vec<(u64, Entry)>> {
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        loop {
+            let (offset, entry) = self.reader.next().await?;
+            let is_last = entry.commits.contains(&self.heartbeat);
+            bytes += entry.command_bytes();
+            page.push((offset, entry));
+            if is_last || page.len() >= PAGE_ENTRIES || bytes >= PAGE_BYTES {
+                return Ok(page);
+            }
+        }
+    }
+}
