@@ -9,6 +9,7 @@ mod drain;
 mod fold;
 mod growth;
 mod idle;
+mod journal;
 mod live;
 mod publish;
 mod rows;
@@ -54,6 +55,8 @@ enum Part {
     Idle,
     /// 2,000 messages per second, and the time until a search finds them.
     Indexing,
+    /// Accepting and storing with the journal, compared with the same without it.
+    Journal,
     /// Events: their delay, their rate, and 10,000 streams.
     Live,
 }
@@ -78,6 +81,7 @@ pub(crate) async fn measure(args: StackArgs) -> Result<()> {
             Part::Growth => growth::measure(&workload, args.rows, &mut results).await?,
             Part::Idle => idle::measure(&workload, &mut results).await?,
             Part::Indexing => steady::measure(&workload, &mut results).await?,
+            Part::Journal => journal::measure(&workload, args.messages, &mut results).await?,
             Part::Live => live::measure(&workload, &mut results).await?,
         };
         progress(&format!("{part:?} took {:.0?}", start.elapsed()));

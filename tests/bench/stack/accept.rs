@@ -93,7 +93,7 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
 }
 
 /// Measures the chat once. Returns the number of responses.
-async fn measure_once(
+pub(super) async fn measure_once(
     system: &System,
     application: &Application,
     connections: usize,

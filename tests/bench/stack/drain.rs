@@ -20,7 +20,7 @@ use model::command::{self, Command};
 use std::time::{Duration, Instant};
 use testkit::cluster::Role;
 
-const CHATS: u64 = 16;
+pub(super) const CHATS: u64 = 16;
 /// The batch size and the prefetch of the plain loop.
 const BATCH: usize = 500;
 const PREFETCH: u16 = 1_000;
@@ -59,11 +59,7 @@ pub(crate) async fn measure(
     let mut text = TextGenerator::new(5);
     for round in 0..workload.rounds as u64 {
         progress(&format!("drain, round {}: filling", round + 1));
-        let creates = (round * messages..(round + 1) * messages).map(|index| {
-            let key = message_key(app, index % CHATS + 1, index / CHATS + 1)?;
-            Ok(create_message(key, &text.sentence()))
-        });
-        let creates: Vec<Command> = creates.collect::<Result<_>>()?;
+        let creates = creates(app, round, messages, &mut text)?;
         publisher.publish(creates.into_iter()).await?;
 
         progress(&format!("drain, round {}: the plain loop", round + 1));
@@ -93,6 +89,22 @@ async fn drain(
     messages: u64,
     results: &mut Results,
 ) -> Result<()> {
+    let (rate, cpu_us) = start_and_drain(system, messages).await?;
+    let (log_us, statements_us) = statement_times_us(database).await?;
+    // Before the worker ends, it finishes its deliveries, including their acknowledgements.
+    system.stop(Role::Messages).await?;
+    results.add("drain", "rows/s", rate);
+    results.add("drain cpu", "us", cpu_us);
+    let time_us = messages as f64 / rate * 1e6;
+    results.add("drain, time for the log", "%", log_us / time_us * 100.0);
+    let share = log_us / statements_us * 100.0;
+    results.add("drain, statements for the log", "%", share);
+    Ok(())
+}
+
+/// Starts the worker and waits until it has stored this many messages. Returns its rate, and its
+/// microseconds of processor time for each message.
+pub(super) async fn start_and_drain(system: &mut System, messages: u64) -> Result<(f64, f64)> {
     system.start_again(Role::Messages).await?;
     let messages = messages as f64;
     let (mut first, mut last) = (None, (Instant::now(), 0.0));
@@ -111,18 +123,23 @@ async fn drain(
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     let cpu_us = system.cpu_seconds(Role::Messages)? * 1e6 / messages;
-    let (log_us, statements_us) = statement_times_us(database).await?;
-    // Before the worker ends, it finishes its deliveries, including their acknowledgements.
-    system.stop(Role::Messages).await?;
     let (start, before) = first.context("the worker processed nothing")?;
     let rate = (messages - before) / (last.0 - start).as_secs_f64();
-    results.add("drain", "rows/s", rate);
-    results.add("drain cpu", "us", cpu_us);
-    let time_us = messages / rate * 1e6;
-    results.add("drain, time for the log", "%", log_us / time_us * 100.0);
-    let share = log_us / statements_us * 100.0;
-    results.add("drain, statements for the log", "%", share);
-    Ok(())
+    Ok((rate, cpu_us))
+}
+
+/// The creates of one round, spread over the chats.
+pub(super) fn creates(
+    app: i64,
+    round: u64,
+    messages: u64,
+    text: &mut TextGenerator,
+) -> Result<Vec<Command>> {
+    let creates = (round * messages..(round + 1) * messages).map(|index| {
+        let key = message_key(app, index % CHATS + 1, index / CHATS + 1)?;
+        Ok(create_message(key, &text.sentence()))
+    });
+    creates.collect()
 }
 
 /// Microseconds that MySQL has spent on the statements of the worker: on those that write the log

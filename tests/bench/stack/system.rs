@@ -8,7 +8,7 @@ use crate::machine;
 use crate::server::Metrics;
 use anyhow::{Context, Result};
 use std::net::SocketAddr;
-use testkit::cluster::{Cluster, Database, Role, Size};
+use testkit::cluster::{Cluster, Role, Size};
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,
@@ -29,7 +29,15 @@ pub(crate) struct System {
 impl System {
     /// `api_settings` are additional settings of `chat-api`. Returns once every process is ready.
     pub(crate) async fn start(api_settings: &[(&str, &str)]) -> Result<Self> {
-        let cluster = Cluster::start_with(Database::Mysql, ONE_OF_EACH, api_settings).await;
+        Self::start_with(&[], api_settings).await
+    }
+
+    /// `settings` are additional settings of all programs.
+    pub(crate) async fn start_with(
+        settings: &[(&str, &str)],
+        api_settings: &[(&str, &str)],
+    ) -> Result<Self> {
+        let cluster = Cluster::start_replacing(|_| {}, ONE_OF_EACH, settings, api_settings).await;
         let cluster = cluster.context("no servers are running: run `make bench-stack`")?;
         Ok(Self { cluster })
     }

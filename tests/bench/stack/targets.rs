@@ -11,6 +11,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
     let parts = [
         accept(results),
         drain(results),
+        journal(results),
         fold(results),
         growth(results),
         vec![large_beside_small(results, "store one", "mean").at_most(1.3)],
@@ -49,6 +50,18 @@ fn drain(results: &Results) -> Vec<Row> {
         // 5 % more than without the log.
         log_share("time").at_most(100.0 * 0.05 / 1.05),
         log_share("statements"),
+    ]
+}
+
+fn journal(results: &Results) -> Vec<Row> {
+    vec![
+        results
+            .compare_column("accept, journal on", "accept, journal off", "rate")
+            .at_least(0.95),
+        results
+            .compare("drain, journal on", "drain, journal off")
+            .at_least(0.8),
+        results.compare("drain cpu, journal on", "drain cpu, journal off"),
     ]
 }
 
