@@ -7,6 +7,7 @@
 //! are decoded only if they have to be stored again.
 
 use crate::command::{self, Command, DecodeError, Envelope, Origin, VERSION};
+use crate::rows::Precondition;
 use crate::{AppId, Fingerprint, KeyRecord, Millis, Name, Quota, Scope, State, Token, Uid};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +31,8 @@ pub struct Entry {
 pub enum EntryKind {
     /// A worker has stored commands.
     Commands,
+    /// It has checked the conditions of these. The commands themselves are journaled without them.
+    Preconditions(Vec<Precondition>),
     /// An application was created, changed or deleted.
     Application(Box<ApplicationRow>),
     /// Blocks of numbers were reserved, up to these numbers.
@@ -60,10 +63,10 @@ pub struct ApplicationRow {
 
 impl Entry {
     /// An entry without commands.
-    pub fn new(commit: Uid, written_at: Millis, kind: EntryKind) -> Self {
+    pub fn new(commits: &[Uid], written_at: Millis, kind: EntryKind) -> Self {
         Self {
             version: VERSION,
-            commits: vec![commit],
+            commits: commits.to_vec(),
             written_at,
             kind,
             commands: Vec::new(),
@@ -88,11 +91,8 @@ impl Entry {
             }
         }
         let entry = |commands| Self {
-            version: VERSION,
-            commits: commits.to_vec(),
-            written_at,
-            kind: EntryKind::Commands,
             commands,
+            ..Self::new(commits, written_at, EntryKind::Commands)
         };
         parts.into_iter().map(entry).collect()
     }
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn padding_changes_only_the_size_of_an_entry() {
-        let entry = Entry::new(commit(), NOW, EntryKind::Heartbeat);
+        let entry = Entry::new(&[commit()], NOW, EntryKind::Heartbeat);
         let padded = entry.encode(1_000);
         assert!(padded.len() >= 1_000);
         assert_eq!(Entry::decode(padded), Ok(entry));

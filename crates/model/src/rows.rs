@@ -12,6 +12,7 @@ use crate::{
     AppId, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
     MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
 };
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::{AddAssign, Sub};
 use strum::{AsRefStr, VariantNames};
@@ -239,7 +240,7 @@ pub struct Plan {
 /// Whether the condition of an edit or delete held when a worker checked it. This is stored with
 /// the effect of the command, so that the condition is checked only once, and the waiting request
 /// learns the result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Precondition {
     pub chat: ChatKey,
     /// The revision of the edit or delete.

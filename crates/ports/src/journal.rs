@@ -6,6 +6,7 @@ use model::command::DeadLetterReason;
 use model::endpoint::JournalLimits;
 use model::error::Result;
 use model::journal::{ApplicationRow, Entry};
+use model::rows::Precondition;
 use model::{AppId, Millis, Scope, Uid};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -77,6 +78,8 @@ pub trait Commits: Send + Sync {
     async fn restore_application(&self, commit: Uid, row: &ApplicationRow) -> Result<()>;
     /// Raises each sequence to at least this number, and commits the id `commit`.
     async fn restore_sequences(&self, commit: Uid, ends: &BTreeMap<Scope, u64>) -> Result<()>;
+    /// Stores the results of conditions that have none, and commits the id `commit`.
+    async fn restore_preconditions(&self, commit: Uid, checked: &[Precondition]) -> Result<()>;
     /// Whether the application has no row although the journal was checked through `moment`.
     async fn is_unknown(&self, app: AppId, moment: Millis) -> Result<bool>;
 }

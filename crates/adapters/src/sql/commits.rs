@@ -3,10 +3,11 @@
 use super::decode::{ColumnReader, damaged};
 use super::restore::record_restore;
 use super::statement::{insert, placeholders, select_chunks};
-use super::{SqlStore, Tx, journaled, sequences};
+use super::{SqlStore, Tx, journaled, sequences, writer};
 use async_trait::async_trait;
 use model::error::Result;
 use model::journal::ApplicationRow;
+use model::rows::Precondition;
 use model::{AppId, Millis, Scope, Uid};
 use ports::{Commits, Cursor, CursorMove, CursorStep, JournalStatus, KEEP_COMMITS_MS, Lease};
 use sqlx::any::AnyRow;
@@ -80,6 +81,14 @@ impl Commits for SqlStore {
     async fn restore_sequences(&self, commit: Uid, ends: &BTreeMap<Scope, u64>) -> Result<()> {
         self.write(async |tx| {
             sequences::restore(tx, ends).await?;
+            record_commit(tx, commit).await
+        })
+        .await
+    }
+
+    async fn restore_preconditions(&self, commit: Uid, checked: &[Precondition]) -> Result<()> {
+        self.write(async |tx| {
+            writer::add_preconditions(tx, checked).await?;
             record_commit(tx, commit).await
         })
         .await

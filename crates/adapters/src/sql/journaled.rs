@@ -44,7 +44,11 @@ impl SqlStore {
         });
         let (value, row) = written.await?;
         if let Some(row) = row {
-            let entry = Entry::new(commit, clock::now(), EntryKind::Application(Box::new(row)));
+            let entry = Entry::new(
+                &[commit],
+                clock::now(),
+                EntryKind::Application(Box::new(row)),
+            );
             journal.append(&entry).await.map_err(|error| {
                 tracing::warn!(%error, "an application was changed, but that was not journaled");
                 Error::OutcomeUnknown {
@@ -66,7 +70,7 @@ impl SqlStore {
         let Some(journal) = self.journal.clone() else {
             return;
         };
-        let entry = Entry::new(commit, clock::now(), EntryKind::Reservation(ends));
+        let entry = Entry::new(&[commit], clock::now(), EntryKind::Reservation(ends));
         tokio::spawn(async move {
             if let Err(error) = (|| journal.append(&entry)).retry(PAUSES).await {
                 tracing::warn!(%error, "numbers were reserved, but that was not journaled");

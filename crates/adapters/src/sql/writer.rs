@@ -19,7 +19,7 @@ use model::error::Result;
 use model::rows::{ExistingRows, Keys, LedgerEntry, Plan, Precondition};
 use model::{MessageKey, Scope};
 use ports::{Planner, Writer};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[async_trait]
 impl Writer for SqlStore {
@@ -195,6 +195,27 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     }
     write_ledger(tx, ledger).await?;
     log_changes(tx, changes).await
+}
+
+/// Writes those of these results that are not stored yet.
+pub(super) async fn add_preconditions(tx: &mut Tx, checked: &[Precondition]) -> Result<()> {
+    let checked: BTreeMap<_, _> = checked
+        .iter()
+        .map(|one| ((one.chat, one.rev), *one))
+        .collect();
+    let keys = Keys {
+        preconditions: checked.keys().copied().collect(),
+        ..Keys::default()
+    };
+    let stored = read(tx, &keys).await?.preconditions;
+    let new = checked
+        .into_iter()
+        .filter(|(key, _)| !stored.contains_key(key));
+    let plan = Plan {
+        preconditions: new.map(|(_, new)| new).collect(),
+        ..Plan::default()
+    };
+    write(tx, &plan).await
 }
 
 pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<()> {

@@ -4,8 +4,8 @@ use crate::persist::{self, CommandResult};
 use async_trait::async_trait;
 use model::command::{Command, CreateMessage, Queue};
 use model::error::{Error, Result};
-use model::journal::Entry;
-use model::rows::{CommandOutcome, ExistingRows, Keys, Plan};
+use model::journal::{Entry, EntryKind};
+use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition};
 use model::{AppId, MessageKey, Number, Uid, clock};
 use parking_lot::Mutex;
 use ports::{JournalPorts, Planner, Writer};
@@ -67,13 +67,18 @@ pub async fn store(
     let (mut results, rows) = persist::store(&writer, queue, &commands).await;
     defer_unknown_applications(ports, &commands, &mut results).await;
     let Committed { commits, aliases } = writer.committed.into_inner();
-    let mut journaled = Vec::with_capacity(commands.len());
+    let (mut journaled, mut checked) = (Vec::with_capacity(commands.len()), Vec::new());
     for (command, result) in commands.into_iter().zip(&results) {
         if let CommandResult::Done(outcome) = result {
+            checked.extend(precondition(&command, *outcome));
             add(&mut journaled, command, *outcome, &aliases);
         }
     }
-    let entries = Entry::of_commands(&commits, clock::now(), journaled);
+    let now = clock::now();
+    let mut entries = Entry::of_commands(&commits, now, journaled);
+    if !checked.is_empty() {
+        entries.push(Entry::new(&commits, now, EntryKind::Preconditions(checked)));
+    }
     (results, rows, entries)
 }
 
@@ -114,6 +119,23 @@ pub async fn append(ports: &JournalPorts, entries: &[Entry]) -> Result<()> {
         ports.journal.append(entry).await?;
     }
     Ok(())
+}
+
+/// Whether the condition of a command held, if it was checked. A request that repeats the command
+/// waits for this.
+fn precondition(command: &Command, outcome: CommandOutcome) -> Option<Precondition> {
+    let (chat, rev, _) = command.condition()?;
+    let held = match outcome {
+        CommandOutcome::ApplicationDeleted | CommandOutcome::UnknownApplication => return None,
+        outcome => outcome != CommandOutcome::PreconditionFailed,
+    };
+    Some(Precondition {
+        chat,
+        rev,
+        held,
+        // So that an omission covers both the command and this, or neither.
+        checked_at: command.accepted_at(),
+    })
 }
 
 /// Adds commands that have the same effect as `command` had, whatever is stored when they are

@@ -57,7 +57,7 @@ pub async fn omit_after(ports: &JournalPorts, after: Millis, now: Millis) -> Res
         );
     }
     // No transaction has this id, so the next check finds a loss, which is true after a restore.
-    let entry = Entry::new(clock::new_uid(), now, EntryKind::Omission { after });
+    let entry = Entry::new(&[clock::new_uid()], now, EntryKind::Omission { after });
     ports.journal.append(&entry).await
 }
 

@@ -33,7 +33,7 @@ impl Pages {
             is_too_short: false,
         };
         let now = clock::now();
-        let entry = Entry::new(heartbeat, now, EntryKind::Heartbeat);
+        let entry = Entry::new(&[heartbeat], now, EntryKind::Heartbeat);
         ports.journal.append(&entry).await?;
         if let Some(cursor) = cursor
             && !pages.skip_through(cursor).await?

@@ -7,6 +7,7 @@ use crate::persist::{self, CommandResult};
 use model::command::{self, Command, DeadLetterReason, DecodeError, Origin, Queue};
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
+use model::rows::Precondition;
 use model::{Millis, Scope, Uid, clock};
 use ports::retry::retry;
 use ports::{JournalPorts, WorkerPorts};
@@ -60,11 +61,16 @@ impl<'a> Replay<'a> {
     }
 
     pub(super) async fn store_again(&mut self, lost: &[(u64, Entry)]) -> Result<()> {
-        let mut commands = Vec::new();
+        let (mut commands, mut preconditions) = (Vec::new(), Vec::new());
         let mut sequences: BTreeMap<Scope, u64> = BTreeMap::new();
         for (offset, entry) in lost {
             match &entry.kind {
                 EntryKind::Commands => self.decode(*offset, entry, &mut commands)?,
+                EntryKind::Preconditions(checked) => {
+                    let is_kept =
+                        |one: &&Precondition| !self.omissions.contain(*offset, one.checked_at);
+                    preconditions.extend(checked.iter().filter(is_kept).copied());
+                }
                 EntryKind::Application(row) => self.restore_application(*offset, row).await?,
                 // These are never omitted: the numbers were given.
                 EntryKind::Reservation(ends) => {
@@ -90,6 +96,16 @@ impl<'a> Replay<'a> {
             let batch = commands.drain(..commands.len().min(BATCH));
             let (batch, encoded): (Vec<_>, Vec<_>) = batch.unzip();
             self.store(&batch, &encoded).await?;
+        }
+        if !preconditions.is_empty() {
+            let commit = clock::new_uid();
+            retry(|| {
+                self.journal
+                    .commits
+                    .restore_preconditions(commit, &preconditions)
+            })
+            .await?;
+            self.commits.push(commit);
         }
         Ok(())
     }

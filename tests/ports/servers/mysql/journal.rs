@@ -15,11 +15,12 @@ use model::error::Result;
 use model::journal::EntryKind;
 use model::rows::{CommandOutcome, Keys, Plan};
 use model::testing::tenant;
-use model::{ChatKey, FieldRevs, Fingerprint, IfMatch, Millis, Name, Quota, Scope, clock};
+use model::{ChatKey, FieldRevs, Fingerprint, IfMatch, Millis, Name, Quota, Rev, Scope, clock};
 use ops::journal;
 use ops::persist::CommandResult;
 use ports::{
-    ApplicationRecords, Applications, BlockRequest, NewApplication, Planner, Sequences, Writer,
+    ApplicationRecords, Applications, BlockRequest, NewApplication, Planner, Reader, Sequences,
+    Writer,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -117,6 +118,10 @@ pub(super) async fn everything_comes_back_also_behind_newer_entries(
 
     assert_eq!(applications().await, before);
     assert_eq!(system.read(chat, 1).await, "1 edited");
+    for (rev, held) in [(1, true), (2, false)] {
+        let checked = api.precondition(tenant(chat.app), chat.number, Rev::from_stored(rev));
+        assert_eq!(checked.await.unwrap(), Some(held));
+    }
     assert_eq!(system.read(chat, 2).await, "Deleted");
     assert_eq!(system.read(new_chat, 1).await, "1 new");
     assert_eq!(system.messages_count(chat).await, 2);

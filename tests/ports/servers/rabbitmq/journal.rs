@@ -29,7 +29,7 @@ async fn open(host: &VirtualHost, limits: JournalLimits) -> (RabbitQueue, Arc<dy
 }
 
 fn heartbeat() -> Entry {
-    Entry::new(clock::new_uid(), clock::now(), EntryKind::Heartbeat)
+    Entry::new(&[clock::new_uid()], clock::now(), EntryKind::Heartbeat)
 }
 
 async fn first_offset(journal: &dyn Journal, start: JournalStart) -> u64 {
