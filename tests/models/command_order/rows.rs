@@ -169,6 +169,8 @@ impl Writes {
             changes: _,
             outcomes,
             index: to_index,
+            aliases: _,
+            commit: _,
         } = plan;
         let mut writes = Self {
             collision: outcomes.contains(&CommandOutcome::Collision),
