@@ -6,6 +6,7 @@ use super::server::not_ready;
 use super::takers::{TIMEOUT, Takers, open};
 use adapters::redis::RedisServer;
 use testkit::eventually::eventually;
+use testkit::private_server::PrivateServer;
 use testkit::replicated::redis::{RedisSentinel, run};
 use testkit::servers::{self, REDIS};
 
@@ -84,4 +85,22 @@ async fn a_primary_that_the_sentinels_have_replaced_is_left_although_it_still_wo
     eventually(TIMEOUT, || group.primary(), |primary| *primary == 1).await;
     takers.wait_for_node(&group.nodes[1], 0, TIMEOUT).await;
     takers.finish().await;
+
+    // A Sentinel that has missed the failover does not count, although it is named first.
+    let outdated = PrivateServer::start_with(REDIS, &["--sentinel"])
+        .await
+        .unwrap();
+    let monitor = [
+        "SENTINEL",
+        "MONITOR",
+        RedisSentinel::NAME,
+        "127.0.0.1",
+        "1",
+        "2",
+    ];
+    run(&outdated, &monitor).await;
+    let url = group
+        .url()
+        .replace("redis://", &format!("{},", outdated.address(REDIS)));
+    open(&url).ready().await.unwrap();
 }
