@@ -48,7 +48,7 @@ static INSTALL: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/install.lua")));
 static LAST: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/last.lua")));
 static SETTLE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/settle.lua")));
-static MARK: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/mark.lua")));
+static MARK: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/mark.lua")));
 
 /// Numbers shared by any number of processes. The age of claims and reservations is measured only
 /// by Redis's clock; `IdempotencyClaim::now` is ignored.

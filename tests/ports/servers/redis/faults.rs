@@ -222,6 +222,28 @@ async fn a_chat_must_be_marked_again_after_a_flush_and_its_numbers_continue() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_chat_does_not_count_as_live_in_an_older_copy_of_the_data() {
+    let Some(mut fixture) = Fixture::new().await else {
+        return;
+    };
+    let app = AppId::from_random(rand::random());
+    let [deleted, live] = [1, 2].map(|number| app.chat(Number::new(number).unwrap()));
+    for chat in [deleted, live] {
+        fixture.numbers.mark(chat, State::Live).await;
+    }
+    fixture.redis.command(&["SAVE"]).unwrap();
+    fixture.numbers.mark(deleted, State::Deleted).await;
+    fixture.redis.kill();
+    fixture.redis.start_again().await;
+    let taken = fixture.numbers.take(Scope::Messages(deleted), None).await;
+    assert_eq!(taken.unwrap(), NumberGrant::UnknownChat);
+    fixture.numbers.mark(live, State::Live).await;
+    fixture.scope = Scope::Messages(live);
+    fixture.take(1).await;
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn while_redis_is_unavailable_no_number_is_given_and_the_last_one_can_be_read() {
     let Some(mut fixture) = Fixture::new().await else {
         return;

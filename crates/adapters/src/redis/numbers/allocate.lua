@@ -43,7 +43,7 @@ end
 
 -- Why a chat gets no numbers, if it gets none, by its field `x` (see `mark.lua`).
 local function refusal(exists)
-    if exists == '1' then
+    if exists == '1' .. fencing_token then
         return nil
     end
     if exists == 'd' then
