@@ -2,7 +2,8 @@
 //! `ports`.
 //!
 //! Handlers call the methods of `Ops`, which are spread over the files below, one subject each. The
-//! functions that a worker calls (`persist`, `journal`, `index`, `counts`, `gaps`) take the ports they need.
+//! functions that a worker calls (`persist`, `journal`, `index`, `counts`, `gaps`) take the ports
+//! they need.
 
 mod accept;
 mod applications;

@@ -2,7 +2,7 @@
 
 use super::decode::{ColumnReader, damaged};
 use super::restore::record_restore;
-use super::statement::{insert, placeholders, select_chunks};
+use super::statement::{placeholders, select_chunks};
 use super::{SqlStore, Tx, journaled, sequences, writer};
 use async_trait::async_trait;
 use model::error::Result;
@@ -46,7 +46,7 @@ impl Commits for SqlStore {
                     tx.run(sql, (holder, until)).await?;
                 }
             }
-            record_commit(tx, commit).await?;
+            tx.record_commit(commit).await?;
             Ok(Some(status))
         })
         .await
@@ -65,7 +65,7 @@ impl Commits for SqlStore {
             )
             .await?;
             record_restore(tx, since, now).await?;
-            record_commit(tx, commit).await
+            tx.record_commit(commit).await
         })
         .await
     }
@@ -73,7 +73,7 @@ impl Commits for SqlStore {
     async fn restore_application(&self, commit: Uid, row: &ApplicationRow) -> Result<()> {
         self.write(async |tx| {
             journaled::restore_application(tx, row).await?;
-            record_commit(tx, commit).await
+            tx.record_commit(commit).await
         })
         .await
     }
@@ -81,7 +81,7 @@ impl Commits for SqlStore {
     async fn restore_sequences(&self, commit: Uid, ends: &BTreeMap<Scope, u64>) -> Result<()> {
         self.write(async |tx| {
             sequences::restore(tx, ends).await?;
-            record_commit(tx, commit).await
+            tx.record_commit(commit).await
         })
         .await
     }
@@ -89,7 +89,7 @@ impl Commits for SqlStore {
     async fn restore_preconditions(&self, commit: Uid, checked: &[Precondition]) -> Result<()> {
         self.write(async |tx| {
             writer::add_preconditions(tx, checked).await?;
-            record_commit(tx, commit).await
+            tx.record_commit(commit).await
         })
         .await
     }
@@ -99,12 +99,6 @@ impl Commits for SqlStore {
                    AND NOT EXISTS (SELECT 1 FROM applications WHERE app_id = ?)";
         Ok(self.fetch_optional(sql, (moment, app)).await?.is_some())
     }
-}
-
-pub(super) async fn record_commit(tx: &mut Tx, commit: Uid) -> Result<()> {
-    tx.run(insert("commits", &["id"], 1), commit)
-        .await
-        .map(drop)
 }
 
 async fn locked_status(tx: &mut Tx) -> Result<JournalStatus> {
@@ -169,7 +163,7 @@ async fn move_cursor(tx: &mut Tx, step: &CursorStep<'_>) -> Result<CursorMove> {
     );
     tx.run(sql, values).await?;
     if let Some(commit) = step.commit {
-        record_commit(tx, commit).await?;
+        tx.record_commit(commit).await?;
     }
     if let Some(checked_through) = step.checked_through {
         // The lower of two times, so that one clock that was ahead removes nothing.

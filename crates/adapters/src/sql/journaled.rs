@@ -1,7 +1,6 @@
 //! Journals what is written to the database without a command: applications, and blocks of numbers.
 
 use super::applications::{SELECT_KEYS, insert_key, key_record};
-use super::commits::record_commit;
 use super::decode::{ColumnReader, LIVE, damaged};
 use super::statement::insert;
 use super::{SqlStore, Tx};
@@ -39,7 +38,7 @@ impl SqlStore {
             let Some(app) = app else {
                 return Ok((value, None));
             };
-            record_commit(tx, commit).await?;
+            tx.record_commit(commit).await?;
             Ok((value, Some(read_application(tx, app).await?)))
         });
         let (value, row) = written.await?;

@@ -1,7 +1,6 @@
 //! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound
 //! to.
 
-use super::commits::record_commit;
 use super::decode::{ColumnReader, damaged, stored_request};
 use super::restore::Restores;
 use super::statement::insert;
@@ -19,7 +18,7 @@ impl Sequences for SqlStore {
         let reserve = async |tx: &mut Tx| {
             let blocks = reserve_all(tx, requests).await?;
             if let Some(commit) = commit {
-                record_commit(tx, commit).await?;
+                tx.record_commit(commit).await?;
             }
             Ok(blocks)
         };

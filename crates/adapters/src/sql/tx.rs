@@ -7,6 +7,7 @@
 
 use super::Backend;
 use super::bind::Bind;
+use model::Uid;
 use model::error::Result;
 use sqlx::any::AnyRow;
 use sqlx::pool::PoolConnection;
@@ -138,6 +139,12 @@ impl Tx {
         values: impl Bind,
     ) -> Result<Option<AnyRow>> {
         self.session.fetch_optional(sql, values).await
+    }
+
+    /// Stores the id by which the journal knows this transaction.
+    pub(super) async fn record_commit(&mut self, commit: Uid) -> Result<()> {
+        let sql = "INSERT INTO commits (id) VALUES (?)";
+        self.run(sql, commit).await.map(drop)
     }
 
     /// After an error the transaction must not be used any more.

@@ -5,7 +5,6 @@
 
 use super::bind::Bind;
 use super::changes::log_changes;
-use super::commits::record_commit;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
 use super::gaps::explained;
@@ -170,7 +169,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         commit,
     } = plan;
     if let Some(commit) = commit {
-        record_commit(tx, *commit).await?;
+        tx.record_commit(*commit).await?;
     }
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());

@@ -88,7 +88,8 @@ impl Check<'_> {
         Ok(moved == CursorMove::Moved && !is_last)
     }
 
-    /// Replays entries, and adds the ids of its transactions to `commits`. Returns whether to go on.
+    /// Replays entries, and adds the ids of its transactions to `commits`. Returns whether to go
+    /// on.
     async fn replay(&mut self, lost: &[(u64, Entry)], commits: &mut HashSet<Uid>) -> Result<bool> {
         let mut replay = match self.replay.take() {
             Some(replay) => replay,
