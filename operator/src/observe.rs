@@ -11,6 +11,7 @@ pub mod pods;
 pub mod queues;
 pub mod rollout;
 mod schema;
+mod virtual_host;
 pub mod worker_gauges;
 
 use crate::build::checksum;

@@ -5,6 +5,7 @@ use crate::restore::{PAGE, copy_and_restore, documented_commands, run};
 use serde_json::{Value, json};
 use std::path::Path;
 use testkit::kubernetes::System;
+use tokio::runtime::Handle;
 
 /// In a namespace of its own, because these tests enforce `restricted` in the namespace `default`.
 const INSTALL: &str = "\
@@ -53,10 +54,10 @@ impl<'a> OtherDatabase<'a> {
             system,
             previous_spec: system.list(&["chatsystems"]).remove(0)["spec"].take(),
         };
-        let pods = system.pods();
+        release_virtual_host(system).await;
         tokio::task::block_in_place(|| run(commands, Path::new(".")));
-        // Until the old workers have ended, they store messages in the previous database.
-        system.wait_until_deleted(&pods).await;
+        system.patch(r#"{"spec": {"hibernate": false}}"#);
+        system.wait_until_ready().await;
         database
     }
 }
@@ -65,7 +66,8 @@ impl Drop for OtherDatabase<'_> {
     fn drop(&mut self) {
         let patch = json!([{ "op": "replace", "path": "/spec", "value": self.previous_spec }]);
         let patch = patch.to_string();
-        let worker = "deployment/acme-worker-messages";
+        let release = release_virtual_host(self.system);
+        tokio::task::block_in_place(|| Handle::current().block_on(release));
         for arguments in [
             &["patch", "chatsystem/acme", "--type=json", "--patch", &patch][..],
             &[
@@ -74,13 +76,22 @@ impl Drop for OtherDatabase<'_> {
                 "--for=condition=Ready",
                 "--timeout=5m",
             ],
-            // The index contains only the messages of the other database.
-            &["exec", worker, "--", "chat-worker", "reindex"],
         ] {
             self.system.try_kubectl(arguments).ok();
         }
         delete(self.system).ok();
     }
+}
+
+/// Lets the system hibernate and removes its mark, because with another database it is another
+/// system.
+async fn release_virtual_host(system: &System) {
+    let pods = system.pods();
+    system.patch(r#"{"spec": {"hibernate": true}}"#);
+    system.wait_until_deleted(&pods).await;
+    let queues = system.addresses().queues.as_ref();
+    let queues = queues.expect("the system has a broker");
+    queues.delete_exchange("chat.owner").await;
 }
 
 /// Deletes the databases of the MariaDB Operator with their data and copies.

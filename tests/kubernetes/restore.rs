@@ -33,9 +33,15 @@ async fn the_commands_in_the_status_mend_a_database_that_comes_back_empty() {
     let key = system.addresses().admin_key.as_deref();
     tour::run_at("http://localhost", key).await;
     system.sql("DROP DATABASE chat; CREATE DATABASE chat CHARACTER SET utf8mb4");
-    let message = system.wait_for_condition("Stalled", "SchemaMissing").await;
-    let (_, commands) = message.split_once("run: ").expect("it names commands");
-    tokio::task::block_in_place(|| run(commands, Path::new(".")));
+    for (condition, reason) in [
+        ("Stalled", "SchemaMissing"),
+        ("BackendsReady", "VirtualHostTaken"),
+    ] {
+        let message = system.wait_for_condition(condition, reason).await;
+        let (_, command) = message.split_once("run: ").expect("it names a command");
+        tokio::task::block_in_place(|| run(command, Path::new(".")));
+    }
+    system.wait_until_ready().await;
     // It fails if the index still contains lost messages.
     system.run_audit();
     tour::run_at("http://localhost", key).await;

@@ -6,6 +6,7 @@ use super::exit_message::{exit_message, without_account};
 use super::migration::{self, Migration};
 use super::rollout::Rollout;
 use super::schema::schema_failure;
+use super::virtual_host::virtual_host_failure;
 use super::{RequestTimer, read_body};
 use crate::build::{ADMIN_PORT, COMPONENT, system_objects_selector};
 use crate::crd::ChatSystem;
@@ -175,7 +176,7 @@ async fn find_failure(
     Ok(
         reports.find_map(|report| match schema_failure(system, report) {
             Some(failure) => (!is_migrating).then_some(failure),
-            None => first_failed_check(report),
+            None => virtual_host_failure(system, report).or_else(|| first_failed_check(report)),
         }),
     )
 }

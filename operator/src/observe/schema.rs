@@ -33,24 +33,18 @@ pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failur
     };
     let message = format!(
         "{problem}, so data has been lost. Restore a backup as docs/cluster.md describes. \
-         To go on without the lost data instead, {preparation}run: {}",
+         To go on without the lost data instead, as a new system that has to take over the virtual host, {preparation}run: {}",
         migrate_again(system)
     );
     Some(Failure::new(SCHEMA_MISSING, message))
 }
 
-/// The commands that create the tables, and remove the lost messages from the search index. Redis
-/// needs none: its records belong to ids of applications, which are random and do not come again.
+/// The command that lets the operator create the tables. They get a new system id, so the pods
+/// start again, and then report how to take over the virtual host.
 fn migrate_again(system: &ChatSystem) -> String {
-    let (namespace, name) = (system.namespace().unwrap_or_default(), system.name_any());
-    let jobs = selector(&name, Component::Migrate);
-    let commands = [
-        format!("delete jobs --selector {jobs}"),
-        format!("wait chatsystem {name} --for=condition=Ready --timeout=10m"),
-        format!("exec deployment/{name}-worker-messages -- chat-worker reindex"),
-    ];
-    let commands = commands.map(|command| format!("kubectl --namespace {namespace} {command}"));
-    commands.join(" && ")
+    let namespace = system.namespace().unwrap_or_default();
+    let jobs = selector(&system.name_any(), Component::Migrate);
+    format!("kubectl --namespace {namespace} delete jobs --selector {jobs}")
 }
 
 #[cfg(test)]

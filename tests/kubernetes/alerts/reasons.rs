@@ -134,7 +134,7 @@ impl AlertTest {
         let address = self.system.node_port("e2e-search", &server, "http").await;
         let password = self.system.secret_value("chat-elasticsearch", "password");
         let http = http();
-        let settings = http.put(format!("http://{address}/chat-messages/_settings"));
+        let settings = http.put(format!("http://{address}/chat-*-messages/_settings"));
         let settings = settings
             .basic_auth("elastic", Some(password))
             .json(&json!({ "index.final_pipeline": name }));
