@@ -29,7 +29,7 @@ impl MemorySearch {
         let documents = self.documents();
         let visible = documents.values().filter_map(|write| match write {
             IndexWrite::Put(document) => Some(document),
-            IndexWrite::Remove(_) => None,
+            IndexWrite::Remove(_) | IndexWrite::Withdraw(_) => None,
         });
         visible.filter_map(map).collect()
     }
@@ -43,7 +43,7 @@ impl Search for MemorySearch {
             let entry = write.entry();
             if documents
                 .get(&entry.uid)
-                .is_none_or(|old| old.order() < write.order())
+                .is_none_or(|old| old.order() <= write.order())
             {
                 documents.insert(entry.uid, write.clone());
             }

@@ -15,7 +15,7 @@ use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
 use model::{ChatKey, MessageKey, Millis, Uid};
 use ports::retry::{PAUSES, is_temporary};
-use ports::{GlobalReader, IndexEntry, IndexWrite, Publisher, Search};
+use ports::{GlobalReader, IndexWrite, Publisher, Search};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use telemetry::metrics::{self, IndexWriteOutcome};
@@ -199,13 +199,8 @@ impl Repair<'_> {
             let without_row = entries
                 .into_iter()
                 .filter(|entry| !has_row.contains(&(entry.key, entry.uid)));
-            let removals = without_row.map(|entry| {
-                IndexWrite::Remove(IndexEntry {
-                    version: entry.version + 1,
-                    ..entry
-                })
-            });
-            self.write_with_retry(removals.collect()).await?;
+            let withdrawn = without_row.map(IndexWrite::Withdraw).collect();
+            self.write_with_retry(withdrawn).await?;
         }
     }
 

@@ -12,9 +12,10 @@ use std::time::Duration;
 #[async_trait]
 pub trait Search: Send + Sync {
     /// Writes to the index. Order and repetition do not matter: a lower version never replaces a
-    /// higher one, and between equal versions the removal wins. `query` sees them within about a
-    /// second. Returns one result per write, in order: after `Busy` and `Unavailable` a retry may
-    /// succeed, after `Refused` it cannot.
+    /// higher one, and between equal versions the removal wins. Only between `Put` and `Withdraw`
+    /// of one version the later one wins. `query` sees them within about a second. Returns one
+    /// result per write, in order: after `Busy` and `Unavailable` a retry may succeed, after
+    /// `Refused` it cannot.
     async fn write(&self, writes: &[IndexWrite]) -> Result<Vec<Result<()>>>;
     async fn query(&self, request: &SearchRequest) -> Result<Hits>;
     /// The version of a message in the index; `None` when the index does not find the message.
@@ -74,17 +75,21 @@ pub enum IndexWrite {
     Put(IndexDocument),
     /// The message with this uid must not be found any more.
     Remove(IndexEntry),
+    /// The store has no row for this entry. That does not mean that the message was deleted: it
+    /// may be stored again with this version, and is then found again.
+    Withdraw(IndexEntry),
 }
 
 impl IndexWrite {
     pub fn entry(&self) -> &IndexEntry {
         match self {
             Self::Put(document) => &document.entry,
-            Self::Remove(entry) => entry,
+            Self::Remove(entry) | Self::Withdraw(entry) => entry,
         }
     }
 
     /// Of two writes for the same uid, the one with the greater order wins, whichever comes first.
+    /// With equal orders, the later one wins.
     pub fn order(&self) -> (u64, bool) {
         (self.entry().version, matches!(self, Self::Remove(_)))
     }

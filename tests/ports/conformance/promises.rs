@@ -215,6 +215,7 @@ macro_rules! promises_of_search {
             a_removed_message_is_neither_found_nor_listed,
             a_lower_version_never_replaces_a_higher_one,
             a_removal_can_be_followed_by_a_higher_version,
+            a_withdrawn_message_can_be_put_again_but_a_removed_one_cannot,
             a_removal_wins_over_a_put_of_the_same_version,
             one_batch_may_hold_a_message_many_times,
             a_tenant_never_finds_the_messages_of_another,

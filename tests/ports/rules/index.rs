@@ -114,6 +114,19 @@ async fn a_comparison_removes_every_entry_whose_uid_has_no_row() {
 }
 
 #[tokio::test]
+async fn a_lost_message_that_is_stored_again_after_a_comparison_is_found() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, search, chat) = filled_store(dir.path(), 1).await;
+    let lost = chat.message(number(2));
+    search.write(&[document(lost, uid(2))]).await.unwrap();
+    index::repair(&store, &search).await.unwrap();
+
+    persist::store(&store, Queue::Messages, &[create(lost, uid(2))]).await;
+    index::index_rows(&store, &search, &[lost]).await.unwrap();
+    assert_eq!(search.version(lost, uid(2)).await.unwrap(), Some(1));
+}
+
+#[tokio::test]
 async fn an_audit_counts_missing_and_surplus_entries_and_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let (store, search, chat) = filled_store(dir.path(), 3).await;

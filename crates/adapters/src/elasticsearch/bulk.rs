@@ -43,7 +43,7 @@ fn lines(write: &IndexWrite) -> Vec<u8> {
     let action = json!({ "index": {
         "_id": entry.uid,
         "routing": routing(entry.key.chat.app),
-        "version_type": "external",
+        "version_type": "external_gte",
         "version": write.stored_order(),
     }});
     format!("{action}\n{}\n", document(write)).into_bytes()
@@ -86,7 +86,7 @@ impl Item {
         let kind = error.as_ref().map_or("", |error| error.kind.as_str());
         match status {
             200..300 => Ok(()),
-            // A version conflict: the index already has this version or a higher one.
+            // A version conflict: the index already has a higher version.
             409 => Ok(()),
             400 => Err(refused(kind)),
             // A server with a full disk also responds with 403 or 429, so a retry may succeed.

@@ -86,7 +86,7 @@ impl Writer {
             .filter(|write| {
                 stored
                     .get(&write.entry().uid)
-                    .is_none_or(|stored| *stored < write.stored_order())
+                    .is_none_or(|stored| *stored <= write.stored_order())
             })
             .collect();
         if newer.is_empty() {
@@ -123,12 +123,12 @@ impl Writer {
     }
 }
 
-/// For each uid the write with the highest order. The writes keep their sequence.
+/// For each uid the last write with the highest order. The writes keep their sequence.
 fn latest(writes: &[IndexWrite]) -> Vec<&IndexWrite> {
     let mut latest: HashMap<Uid, usize> = HashMap::new();
     for (index, write) in writes.iter().enumerate() {
         let kept = latest.entry(write.entry().uid).or_insert(index);
-        if write.stored_order() > writes[*kept].stored_order() {
+        if write.stored_order() >= writes[*kept].stored_order() {
             *kept = index;
         }
     }

@@ -102,6 +102,23 @@ pub(crate) async fn a_removal_can_be_followed_by_a_higher_version(search: Arc<dy
     tenant.expect("first", &[]).await;
 }
 
+pub(crate) async fn a_withdrawn_message_can_be_put_again_but_a_removed_one_cannot(
+    search: Arc<dyn Search>,
+) {
+    let tenant = Tenant::new(&search);
+    let messages = [(1, 1), (1, 2)].map(|position| tenant.message(position, "word"));
+    tenant.put(messages.clone()).await;
+    tenant.expect("word", &[(1, 1), (1, 2)]).await;
+    tenant.write(&[removed(&messages[1], 1)]).await;
+    let withdrawn = messages
+        .each_ref()
+        .map(|message| IndexWrite::Withdraw(message.entry));
+    tenant.write(&withdrawn).await;
+    tenant.expect("word", &[]).await;
+    tenant.put(messages).await;
+    tenant.expect("word", &[(1, 1)]).await;
+}
+
 pub(crate) async fn a_removal_wins_over_a_put_of_the_same_version(search: Arc<dyn Search>) {
     let tenant = Tenant::new(&search);
     let [before, after, other] =
