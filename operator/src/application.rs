@@ -189,10 +189,11 @@ impl Context {
 
     async fn delete_application(&self, resource: &ChatApplication) -> Result<(), StepError> {
         let api = self.chat_api(&self.system(resource)?).await?;
-        if let Ok((application, _)) = identity::find(&api, resource).await? {
-            api.delete_application(&application.token).await?;
+        match identity::find(&api, resource).await? {
+            Ok((application, _)) => Ok(api.delete_application(&application.token).await?),
+            Err(failure) if failure.reason == identity::DELETED => Ok(()),
+            Err(failure) => Err(failure.into()),
         }
-        Ok(())
     }
 
     /// Reads the Secret of the application. Fails if it belongs to something else.

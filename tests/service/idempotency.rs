@@ -146,3 +146,27 @@ async fn a_key_that_is_empty_unprintable_too_long_or_sent_twice_is_refused() {
     .await
     .expect(201);
 }
+
+#[tokio::test]
+async fn a_create_of_an_application_with_if_match_only_finds_an_earlier_one() {
+    let system = start_system().await;
+    let create = |name: &str| {
+        let call = system.call(Method::POST, "/api/v1/applications");
+        call.idempotency_key("once").json(json!({ "name": name }))
+    };
+    let find = async |name| create(name).header("if-match", "*").send().await;
+    find("shop")
+        .await
+        .expect_problem(412, "precondition-failed");
+    let created = create("shop").send().await.expect(201);
+    assert!(created.body["api_key"].is_string());
+    assert_eq!(
+        find("shop").await.expect(201).location(),
+        created.location()
+    );
+    find("other").await.expect(422);
+    let tagged = create("shop").header("if-match", "\"0-0\"").send().await;
+    tagged.expect_invalid(&["If-Match"]);
+    system.delete(&created.location()).await.expect(202);
+    find("shop").await.expect_problem(410, "gone");
+}

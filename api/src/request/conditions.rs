@@ -165,6 +165,34 @@ impl<S: Sync> FromRequestParts<S> for Unconditional {
     }
 }
 
+/// Whether a create has `If-Match: *`: it may only return what an earlier request with its
+/// `Idempotency-Key` has created.
+pub(crate) struct OnlyIfExists(pub(crate) bool);
+
+impl Describe for OnlyIfExists {
+    fn describe(route: &mut RouteDescription) {
+        let about = "`*`: create nothing, only return what was created with this Idempotency-Key.";
+        route.add_header(IF_MATCH, about, Some(r"^\*$"));
+        route.add_problems(&[ProblemType::PreconditionFailed]);
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for OnlyIfExists {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        match Tags::of(&parts.headers, header::IF_MATCH) {
+            None => Ok(Self(false)),
+            Some(Tags::Any) => Ok(Self(true)),
+            Some(Tags::Listed(_) | Tags::Invalid) => Err(HttpProblem::invalid_field(
+                IF_MATCH,
+                "cannot be a tag here, because an application has no ETag",
+                "send *, or leave it out",
+            )),
+        }
+    }
+}
+
 /// The `If-None-Match` header of a GET.
 pub(crate) struct IfNoneMatch(Option<Tags>);
 

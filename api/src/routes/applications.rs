@@ -4,7 +4,7 @@ use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::{Admin, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
-use crate::request::conditions::Unconditional;
+use crate::request::conditions::{OnlyIfExists, Unconditional};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::{AlreadyIdempotent, GlobalIdempotency, NotReplayable};
 use crate::request::path::SentKeyId;
@@ -20,7 +20,7 @@ use secrecy::ExposeSecret;
 use std::sync::Arc;
 use wire::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, List, PageMeta,
-    ProcessingStatus,
+    ProblemType, ProcessingStatus,
 };
 
 type KeyList = List<Key>;
@@ -137,9 +137,19 @@ async fn create_application(
     _: NoQuery,
     uri: Uri,
     GlobalIdempotency(key): GlobalIdempotency,
+    OnlyIfExists(only_if_exists): OnlyIfExists,
     ParsedBody(new): ParsedBody<NewApplication>,
 ) -> Result<Response, HttpProblem> {
-    let created = api.ops.create_application(new.name, key).await?;
+    let created = match key {
+        _ if !only_if_exists => Some(api.ops.create_application(new.name, key).await?),
+        Some(key) => api.ops.application_created_with(&new.name, &key).await?,
+        None => None,
+    };
+    let created = created.ok_or_else(|| {
+        let detail =
+            "no application is known under this Idempotency-Key; leave out If-Match to create one";
+        HttpProblem::new(ProblemType::PreconditionFailed, detail)
+    })?;
     let location = format!("{}/{}", uri.path(), created.application.token.as_str());
     let body = ApplicationWithKey {
         application: created.application.into(),

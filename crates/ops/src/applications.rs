@@ -53,10 +53,7 @@ impl Ops {
         name: Name,
         key: Option<IdempotencyKey>,
     ) -> Result<CreatedApplication> {
-        let fingerprint = Fingerprint::of(&[b"create_application", name.as_str().as_bytes()]);
-        // Idempotency keys of this request are unique across all applications. The store keeps
-        // their hashes, which have a fixed length.
-        let idem_key = key.map(|key| (hex(&Sha256::digest(key.as_str())), fingerprint));
+        let idem_key = key.map(|key| stored_key(&name, &key));
         // A conflict means that the random id or token is taken, or that another request with the
         // same key is creating the application.
         let (creation, new, secret) = retry_conflicts(|| async {
@@ -74,31 +71,47 @@ impl Ops {
             Ok((creation, new, secret))
         })
         .await?;
-        let token = match creation {
-            Creation::Created => {
-                // Nothing is read here: if that failed, the secret would be lost.
-                let application = Application {
-                    token: new.token,
-                    name,
-                    chats_count: 0,
-                    quota: Quota::default(),
-                    used: Usage::default(),
-                    created_at: new.now,
-                    updated_at: new.now,
-                };
-                return Ok(CreatedApplication {
-                    application,
-                    api_key: Some(secret),
-                    replayed: false,
-                });
-            }
-            Creation::Existing {
-                fingerprint: earlier,
-                ..
-            } if earlier != fingerprint => return Err(Error::IdempotencyMismatch),
-            Creation::Existing { token, .. } => token,
-            Creation::Deleted => return Err(Error::Gone),
+        if creation != Creation::Created {
+            return self.replay_creation(creation, &name).await;
+        }
+        // Nothing is read here: if that failed, the secret would be lost.
+        let application = Application {
+            token: new.token,
+            name,
+            chats_count: 0,
+            quota: Quota::default(),
+            used: Usage::default(),
+            created_at: new.now,
+            updated_at: new.now,
         };
+        Ok(CreatedApplication {
+            application,
+            api_key: Some(secret),
+            replayed: false,
+        })
+    }
+
+    /// Like `create_application`, but creates nothing. `None` if the key is unknown.
+    pub async fn application_created_with(
+        &self,
+        name: &Name,
+        key: &IdempotencyKey,
+    ) -> Result<Option<CreatedApplication>> {
+        let (idem_key, _) = stored_key(name, key);
+        match self.ports.store.earlier_creation(&idem_key).await? {
+            Some(earlier) => self.replay_creation(earlier, name).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// The result of a create whose idempotency key was used before.
+    async fn replay_creation(&self, earlier: Creation, name: &Name) -> Result<CreatedApplication> {
+        let Creation::Existing { token, fingerprint } = earlier else {
+            return Err(Error::Gone);
+        };
+        if fingerprint != fingerprint_of(name) {
+            return Err(Error::IdempotencyMismatch);
+        }
         // If it is missing now, it was either deleted or lost in a failover. A retry finds out.
         let missing = || Error::Busy("the application has just been deleted or lost".into());
         let found = self.ports.application_records.find(token).await?;
@@ -234,6 +247,16 @@ impl Ops {
 )]
 fn authenticated(app: AppId) -> TenantId {
     TenantId::authenticated(app)
+}
+
+/// Idempotency keys of creates are unique across all applications. The store keeps their hashes,
+/// which have a fixed length, and the fingerprints of their requests.
+fn stored_key(name: &Name, key: &IdempotencyKey) -> (String, Fingerprint) {
+    (hex(&Sha256::digest(key.as_str())), fingerprint_of(name))
+}
+
+fn fingerprint_of(name: &Name) -> Fingerprint {
+    Fingerprint::of(&[b"create_application", name.as_str().as_bytes()])
 }
 
 fn hex(bytes: &[u8]) -> String {

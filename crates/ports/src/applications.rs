@@ -16,6 +16,8 @@ pub trait Applications: Send + Sync {
     /// when `idem_key` was used before; nothing is stored then. `Conflict` when the id or the token
     /// is taken: retry with new random values.
     async fn create_application(&self, new: NewApplication) -> Result<Creation>;
+    /// What `create_application` would return for this `idem_key`, if the key was used before.
+    async fn earlier_creation(&self, idem_key: &str) -> Result<Option<Creation>>;
     /// A live application with its exact count of chats. What it uses of its quota is as of the
     /// last fold.
     async fn application(&self, tenant: TenantId) -> Result<Option<Application>>;

@@ -3,7 +3,7 @@
 use crate::crd::Quota;
 use crate::failure::Failure;
 use crate::observe::{describe, read_body};
-use reqwest::{Client, Method, RequestBuilder, StatusCode};
+use reqwest::{Client, Method, RequestBuilder, StatusCode, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -64,28 +64,47 @@ pub(super) enum ChatApiError {
     Refused { status: StatusCode, detail: String },
 }
 
+/// What the API knows under an idempotency key.
+pub(super) enum Found {
+    Live(Application),
+    Deleted,
+    /// Neither live nor deleted: the database has lost it, perhaps only for a moment.
+    Unknown,
+}
+
 impl ChatApi {
-    /// Creates an application, or finds the one that was created with this idempotency key. `None`
-    /// if that one was deleted.
-    pub(super) async fn create_application(
+    /// Finds the application that was created with this idempotency key. With `may_create`, an
+    /// unknown key creates one.
+    pub(super) async fn application(
         &self,
         name: &str,
         idempotency_key: &str,
-    ) -> Result<Option<Application>, ChatApiError> {
-        let request = self.request(Method::POST, "");
-        let request = request.header("Idempotency-Key", idempotency_key);
+        may_create: bool,
+    ) -> Result<Found, ChatApiError> {
+        let mut request = self.request(Method::POST, "");
+        request = request.header("Idempotency-Key", idempotency_key);
+        if !may_create {
+            request = request.header(header::IF_MATCH, "*");
+        }
         match send(request.json(&json!({ "name": name }))).await {
             Err(ChatApiError::Refused {
                 status: StatusCode::GONE,
                 ..
-            }) => Ok(None),
-            created => parse(&created?).map(Some),
+            }) => Ok(Found::Deleted),
+            Err(ChatApiError::Refused {
+                status: StatusCode::PRECONDITION_FAILED,
+                ..
+            }) => Ok(Found::Unknown),
+            found => parse(&found?).map(Found::Live),
         }
     }
 
-    /// Deletes an application, unless it was deleted before.
+    /// A 404 is an error, because only `application` can tell a deleted application from a lost
+    /// one.
     pub(super) async fn delete_application(&self, token: &str) -> Result<(), ChatApiError> {
-        self.delete(&format!("/{token}")).await
+        send(self.request(Method::DELETE, &format!("/{token}")))
+            .await
+            .map(drop)
     }
 
     /// Whether this is a valid key of the application.
@@ -128,17 +147,13 @@ impl ChatApi {
     }
 
     pub(super) async fn revoke_key(&self, token: &str, id: &str) -> Result<(), ChatApiError> {
-        self.delete(&format!("/{token}/keys/{id}")).await
-    }
-
-    async fn delete(&self, path: &str) -> Result<(), ChatApiError> {
-        match send(self.request(Method::DELETE, path)).await {
-            // An earlier attempt has deleted it.
+        match send(self.request(Method::DELETE, &format!("/{token}/keys/{id}"))).await {
+            // An earlier attempt has revoked it.
             Err(ChatApiError::Refused {
                 status: StatusCode::NOT_FOUND,
                 ..
             }) => Ok(()),
-            deleted => deleted.map(drop),
+            revoked => revoked.map(drop),
         }
     }
 
@@ -148,8 +163,8 @@ impl ChatApi {
     }
 }
 
-/// The quota of an application, read with its own key. `None` if the API refuses this key, or the
-/// application was deleted.
+/// The quota of an application, read with its own key. `None` if the API refuses this key, or does
+/// not have the application.
 pub(super) async fn read_quota(
     http: &Client,
     url: &str,

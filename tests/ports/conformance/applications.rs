@@ -76,9 +76,13 @@ pub(crate) async fn the_idempotency_key_of_a_deleted_application_creates_no_othe
         idem_key: Some((key.clone(), Fingerprint::of(&[b"same"]))),
         ..new_application()
     });
+    let earlier = || store.applications.earlier_creation(&key);
+    assert_eq!(retry(earlier).await, None);
     store.create(&first).await;
+    assert_eq!(retry(earlier).await, Some(store.create(&second).await));
     let tenant = model::testing::tenant(first.app);
     assert!(retry(|| store.applications.delete_application(tenant, NOW)).await);
+    assert_eq!(retry(earlier).await, Some(Creation::Deleted));
     assert_eq!(store.create(&second).await, Creation::Deleted);
 }
 

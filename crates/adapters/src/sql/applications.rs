@@ -19,6 +19,9 @@ use sqlx::any::AnyRow;
 /// Selects the columns that `key_record` reads.
 pub(super) const SELECT_KEYS: &str =
     "SELECT key_id, hash, access, created_at, expires_at, revoked_at FROM api_keys";
+/// Selects the columns that `earlier_creation` reads.
+const BY_IDEM_KEY: &str =
+    "SELECT app_id, state, token, idem_fingerprint FROM applications WHERE idem_key = ?";
 
 /// The columns that `application` reads from `applications a`. The same statement counts the chats.
 fn application_columns() -> String {
@@ -47,6 +50,14 @@ impl Applications for SqlStore {
     async fn create_application(&self, new: NewApplication) -> Result<Creation> {
         self.write_application(async |tx| create(tx, &new).await)
             .await
+    }
+
+    async fn earlier_creation(&self, idem_key: &str) -> Result<Option<Creation>> {
+        let row = self
+            .fetch_optional(BY_IDEM_KEY, idem_key.to_owned())
+            .await?;
+        let earlier = row.as_ref().map(earlier_creation).transpose()?;
+        Ok(earlier.map(|(creation, _)| creation))
     }
 
     async fn application(&self, tenant: TenantId) -> Result<Option<Application>> {
@@ -201,21 +212,9 @@ impl SqlStore {
 /// first request may have ended before it was journaled.
 async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<AppId>)> {
     if let Some((idem_key, _)) = &new.idem_key {
-        let sql = format!(
-            "SELECT app_id, state, token, idem_fingerprint FROM applications WHERE idem_key = ?{}",
-            tx.dialect().lock
-        );
+        let sql = format!("{BY_IDEM_KEY}{}", tx.dialect().lock);
         if let Some(row) = tx.fetch_optional(sql, &idem_key).await? {
-            let mut row = ColumnReader::over(&row);
-            let app = Some(row.app()?);
-            if row.state()? == State::Deleted {
-                return Ok((Creation::Deleted, app));
-            }
-            let token = row.token()?;
-            let fingerprint = row
-                .fingerprint()?
-                .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
-            return Ok((Creation::Existing { token, fingerprint }, app));
+            return earlier_creation(&row).map(|(creation, app)| (creation, Some(app)));
         }
     }
     let columns = [
@@ -302,6 +301,19 @@ pub(super) async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Resu
     );
     tx.run(insert("api_keys", &columns, 1), values).await?;
     Ok(())
+}
+
+fn earlier_creation(row: &AnyRow) -> Result<(Creation, AppId)> {
+    let mut row = ColumnReader::over(row);
+    let app = row.app()?;
+    if row.state()? == State::Deleted {
+        return Ok((Creation::Deleted, app));
+    }
+    let token = row.token()?;
+    let fingerprint = row
+        .fingerprint()?
+        .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
+    Ok((Creation::Existing { token, fingerprint }, app))
 }
 
 pub(super) fn key_record(row: &AnyRow) -> Result<KeyRecord> {

@@ -143,6 +143,9 @@ async fn create_application(
         return StatusCode::TOO_MANY_REQUESTS.into_response();
     }
     let mut applications = api.applications.lock().unwrap();
+    if headers.contains_key(header::IF_MATCH) && !applications.contains_key(&idempotency_key) {
+        return StatusCode::PRECONDITION_FAILED.into_response();
+    }
     let application = applications.entry(idempotency_key).or_default();
     if application.is_deleted {
         return StatusCode::GONE.into_response();

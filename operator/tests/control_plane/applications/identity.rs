@@ -128,13 +128,42 @@ fn a_name_whose_application_was_deleted_or_lost_gets_a_new_one_and_keeps_it() {
         // The database comes back empty.
         api.applications.lock().unwrap().clear();
         rotate_key(&namespace, "billing", "1").await;
-        namespace.wait_for_event("ApplicationReplaced").await;
-        eventually("the Secret has the new token", async || {
-            (secret_values(&namespace, "billing").await["token"] == "token4").then_some(())
-        })
-        .await;
+        wait_for_reason(&namespace, "billing", "ApplicationMissing").await;
         delete_with_secret(&namespace, "billing").await;
         assert_eq!(apply(&namespace, "billing", "Retain").await, "token4");
+    });
+}
+
+#[test]
+fn an_application_that_is_missing_for_a_while_is_neither_replaced_nor_forgotten() {
+    with_a_chat_api(async |namespace, api| {
+        let kept = apply(&namespace, "kept", "Retain").await;
+        let deleted = apply(&namespace, "deleted", "Delete").await;
+        let lost = std::mem::take(&mut *api.applications.lock().unwrap());
+        rotate_key(&namespace, "kept", "1").await;
+        let resources = namespace.api::<ChatApplication>();
+        resources
+            .delete("deleted", &DeleteParams::default())
+            .await
+            .unwrap();
+        for name in ["kept", "deleted"] {
+            wait_for_reason(&namespace, name, "ApplicationMissing").await;
+        }
+        assert!(api.applications().is_empty());
+
+        // The journal brings them back.
+        *api.applications.lock().unwrap() = lost;
+        wait_for_reason(&namespace, "kept", "KeyIssued").await;
+        assert_eq!(secret_values(&namespace, "kept").await["token"], kept);
+        eventually("the application is deleted", async || {
+            api.with(&deleted, |one| one.is_deleted).then_some(())
+        })
+        .await;
+
+        // Another database has another application under this name.
+        api.with(&kept, |one| one.token = "other".to_owned());
+        rotate_key(&namespace, "kept", "2").await;
+        namespace.wait_for_event("ApplicationReplaced").await;
     });
 }
 
