@@ -13,7 +13,8 @@ use std::collections::{BTreeSet, HashMap};
 pub trait ChangeLog: Send + Sync {
     /// The id of the last change; `EventId::START` if nothing has changed yet.
     async fn last_change(&self, app: AppId) -> Result<EventId>;
-    /// The same for each of these applications that is live.
+    /// The same for each of these applications, except for deleted ones. An unknown application
+    /// may come back, so it has `EventId::START`.
     async fn last_changes(&self, apps: &[AppId]) -> Result<HashMap<AppId, EventId>>;
     /// The next `limit` changes after `id`; fewer only if there are no more. `None`: the change
     /// `id` is not in the log. It is too old, or it was lost in a restore or a failover of the

@@ -3,7 +3,7 @@
 
 use super::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, delete_message, edit_message,
-    expect_live, number, retry,
+    expect_live, new_application, number, retry,
 };
 use model::ChangeKind::{Created, Deleted, Edited};
 use model::command::{Command, CreateMessage};
@@ -243,7 +243,7 @@ pub(crate) async fn changed_objects_are_returned_as_they_are_now(store: Store) {
     assert_eq!(deleted(&objects[4]), (creates[0].uid, Rev::CREATED));
 }
 
-pub(crate) async fn the_last_change_is_known_of_live_applications(store: Store) {
+pub(crate) async fn the_last_change_is_known_of_all_but_deleted_applications(store: Store) {
     let (unchanged, changed, deleted) = (
         Tenant::new(&store).await,
         Tenant::with_chats(&store, 3).await,
@@ -256,8 +256,10 @@ pub(crate) async fn the_last_change_is_known_of_live_applications(store: Store) 
     let creates = chats.map(|chat| Command::CreateChat(create_chat(chat)));
     store.execute(&creates).await;
     let apps = [&unchanged, &changed, &deleted, &second, &third].map(Tenant::app);
+    let unknown = new_application().app;
+    let apps = [&apps[..], &[unknown]].concat();
     let last_changes = store.change_log.last_changes(&apps).await;
-    let mut expected = HashMap::new();
+    let mut expected = HashMap::from([(unknown, EventId::START)]);
     for (tenant, position) in [(&unchanged, 0), (&changed, 4), (&second, 1), (&third, 1)] {
         let last = last_change(tenant).await;
         assert_eq!(last.position, position);

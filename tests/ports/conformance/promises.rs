@@ -85,7 +85,7 @@ macro_rules! promises_of_the_store {
             a_new_alias_logs_its_message_again,
             a_reader_continues_only_after_a_change_that_is_in_the_log,
             changed_objects_are_returned_as_they_are_now,
-            the_last_change_is_known_of_live_applications,
+            the_last_change_is_known_of_all_but_deleted_applications,
             old_changes_are_removed_and_the_newest_of_an_application_stays,
         );
         $each!(webhooks:

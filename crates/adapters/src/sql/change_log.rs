@@ -2,7 +2,7 @@
 
 use super::SqlStore;
 use super::changes::decode_items;
-use super::decode::{ColumnReader, LIVE, damaged, prefixed};
+use super::decode::{ColumnReader, damaged, prefixed};
 use super::list::{ListQuery, skip_damaged};
 use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
@@ -82,19 +82,24 @@ impl ChangeLog for SqlStore {
     }
 
     async fn last_changes(&self, apps: &[AppId]) -> Result<HashMap<AppId, EventId>> {
-        let mut last_changes = HashMap::new();
+        let mut last_changes: HashMap<_, _> =
+            apps.iter().map(|app| (*app, EventId::START)).collect();
         for apps in select_chunks(apps.iter().copied()) {
             let sql = format!(
-                "SELECT a.app_id, COALESCE(c.last, 0), COALESCE(c.mark, 0) FROM applications a \
+                "SELECT a.app_id, a.state, COALESCE(c.last, 0), COALESCE(c.mark, 0) FROM applications a \
                  LEFT JOIN feeds f ON f.app_id = a.app_id \
                  LEFT JOIN changes c ON c.app_id = f.app_id AND c.last = f.last \
-                 WHERE a.state = {LIVE} AND a.app_id IN ({})",
+                 WHERE a.app_id IN ({})",
                 placeholders(apps.len())
             );
             let rows = self.fetch_all(sql, &apps).await?;
             for row in &rows {
                 let mut row = ColumnReader::over(row);
-                last_changes.insert(row.app()?, row.event_id()?);
+                let app = row.app()?;
+                match row.state()? {
+                    State::Live => last_changes.insert(app, row.event_id()?),
+                    State::Deleted => last_changes.remove(&app),
+                };
             }
         }
         Ok(last_changes)
