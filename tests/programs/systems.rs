@@ -9,6 +9,7 @@ use testkit::addresses::Addresses;
 use testkit::client::Client;
 use testkit::cluster::{Cluster, Database, Role, Size};
 use testkit::eventually::eventually;
+use testkit::http::http;
 use testkit::process::{Process, built};
 use testkit::program::ADMIN_KEY;
 
@@ -52,6 +53,8 @@ async fn two_systems_on_the_same_servers_never_meet() {
     let names_owner = |(status, text): &(u16, String)| *status == 503 && text.contains(&take_over);
     let readiness = || other.get_admin_ports("/readyz?verbose");
     eventually(TIMEOUT, readiness, |all| all.iter().all(names_owner)).await;
+    let refused = other.post("/api/v1/applications", json!({ "name": "staging" }));
+    refused.await.expect(503);
     for _ in 0..MESSAGES {
         client.create_message(&chat, "precious").await;
     }
@@ -74,14 +77,18 @@ async fn two_systems_on_the_same_servers_never_meet() {
     assert!(code == Some(1) && log.contains("is in use"), "{log}");
     let all = [Role::WORKERS.as_slice(), &[Role::Api, Role::Upkeep]].concat();
     production.stop_members(&production.members(&all)).await;
+    assert_eq!(has_keys_and_indices(&production, &owner).await, [true; 2]);
     let taken = || staging.exit_code_of(&take_over, &copied);
     eventually(TIMEOUT, taken, |(code, _, _)| *code == Some(0)).await;
     eventually(TIMEOUT, readiness, |all| {
         all.iter().all(|(status, _)| *status == 200)
     })
     .await;
+    assert_eq!(has_keys_and_indices(&production, &owner).await, [false; 2]);
+    let own = system_id(&programs.processes[0].log());
     let chat = other.create_chat().await;
     other.read_when_stored(&chat).await;
+    assert_eq!(has_keys_and_indices(&production, &own).await, [true; 2]);
 
     a_copy_gets_a_new_id_and_no_webhooks(&staging, &mut programs).await;
 }
@@ -141,6 +148,31 @@ impl Programs {
             _logs: logs,
         }
     }
+}
+
+/// Whether Redis and Elasticsearch contain anything of this system, under the prefix of `cluster`.
+async fn has_keys_and_indices(cluster: &Cluster, system: &str) -> [bool; 2] {
+    let prefix = cluster.setting("CHAT_KEY_PREFIX");
+    let redis = redis::Client::open(cluster.setting("CHAT_REDIS_URL"));
+    let mut redis = redis
+        .and_then(|redis| redis.get_connection())
+        .expect("Redis answers");
+    let keys = redis::cmd("KEYS")
+        .arg(format!("{prefix}:{system}:*"))
+        .query(&mut redis);
+    let keys: Vec<String> = keys.expect("Redis lists keys");
+    let server = cluster
+        .setting("CHAT_ELASTICSEARCH_URL")
+        .trim_end_matches('/');
+    let indices = http()
+        .get(format!("{server}/{prefix}-{system}-*"))
+        .send()
+        .await;
+    let indices = indices
+        .expect("Elasticsearch answers")
+        .json::<Value>()
+        .await;
+    [!keys.is_empty(), indices.expect("it is JSON") != json!({})]
 }
 
 /// The id that a program has logged.

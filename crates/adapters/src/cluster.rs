@@ -11,6 +11,7 @@ use crate::memory::limiter::MemoryLimiter;
 use crate::rabbitmq::{RabbitQueue, RabbitSettings};
 use crate::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
 use crate::sql::{MysqlSettings, SqlNumbers, SqlStore, open_mysql};
+use model::SystemId;
 use model::endpoint::{Numbering, Servers};
 use model::error::Result;
 use ports::health::{Health, Probe, Required};
@@ -215,10 +216,16 @@ impl Cluster {
 
     /// Deletes this system's keys in Redis and its search index. Both follow from the database.
     pub async fn discard_derived_data(&self) -> Result<()> {
-        if let Some(redis) = &self.redis {
-            redis.delete_keys().await?;
+        self.discard_derived_data_of(self.identity().get()?).await
+    }
+
+    /// The same for any system with this prefix.
+    pub async fn discard_derived_data_of(&self, system: SystemId) -> Result<()> {
+        let identity = Identity::known(system);
+        if let Some(redis) = self.redis.clone() {
+            redis.of_system(identity.clone()).delete_keys().await?;
         }
-        self.index.delete_all().await
+        self.index.clone().of_system(identity).delete_all().await
     }
 
     pub fn identity(&self) -> &Identity {

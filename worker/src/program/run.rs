@@ -161,6 +161,10 @@ pub(crate) async fn topology(cluster: &Cluster, arguments: TopologyArguments) ->
         process::print(&format!(
             "The virtual host now belongs to this system. Commands of {previous} in its queues become dead letters.\n"
         ))?;
+        let discarded = cluster.discard_derived_data_of(previous).await;
+        discarded.with_context(|| {
+            format!("the keys in Redis and the indices with {previous} in their names must be deleted by hand")
+        })?;
     }
     cluster.queue.declare().await?;
     retry(|| cluster.index.ensure()).await?;
