@@ -193,6 +193,7 @@ impl Cluster {
                 let store = store.clone();
                 async move {
                     store.schema_ready().await?;
+                    store.check_writable().await?;
                     store.system_id().await.map(drop)
                 }
             }),

@@ -18,6 +18,7 @@ mod gaps;
 mod global_reader;
 mod journaled;
 mod keys;
+mod limits;
 mod list;
 mod member_chats;
 mod members;
@@ -61,6 +62,7 @@ use sqlx::any::AnyRow;
 use sqlx::{Any, AnyPool};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tx::Tx;
 
 /// The SQL store behind all ports that read or write rows. Cheap to clone.
@@ -82,6 +84,8 @@ struct Backend {
     /// Checks that the server accepts a new connection, once for all callers that wait. `None`
     /// without a server.
     probe: Option<Batcher<(), Result<()>>>,
+    /// Sends when another server has become the primary. `None` without a server.
+    failovers: Option<watch::Sender<()>>,
     statement_timeout: Duration,
     /// Stays unknown for a database in this process.
     identity: Identity,

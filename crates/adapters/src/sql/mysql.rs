@@ -7,25 +7,28 @@
 mod errors;
 mod exclusive;
 mod migrate;
+mod primary;
 mod system_id;
 
 pub use migrate::{DatabaseOwner, Migrated, after_restore, migrate, migrate_for};
 pub use system_id::SeparatedCopy;
 
 use super::dialect::Dialect;
+use super::limits::with_timeout;
 use super::pool::{CONNECT_TIMEOUT, PROBE_DELAY};
-use super::tx::with_timeout;
 use super::{Backend, SqlStore};
 use crate::batcher::Batcher;
 use crate::identity::Identity;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
+use primary::Primary;
 use secrecy::ExposeSecret;
 use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
-use sqlx::{ConnectOptions, Connection, Executor};
+use sqlx::pool::PoolConnectionMetadata;
+use sqlx::{AnyConnection, ConnectOptions, Connection, Executor};
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -82,38 +85,28 @@ const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// (`wait_timeout`).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// While the database is in use, a new connection looks this often for a new primary.
+const PRIMARY_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
 /// Opens the store without connecting, so it works even if the server is unavailable. `Invalid` for
-/// a wrong address.
+/// a wrong address. Must be called inside a tokio runtime.
 pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
     let identity = Identity::default();
-    let observer = identity.clone();
-    let pool = AnyPoolOptions::new()
+    let primary = Arc::new(Primary::default());
+    let pool = pool_options(&primary, &identity)
         .max_connections(settings.connections)
-        .acquire_timeout(CONNECT_TIMEOUT)
-        .idle_timeout(IDLE_TIMEOUT)
-        .test_before_acquire(false)
-        .before_acquire(|conn, meta| {
-            Box::pin(async move {
-                if meta.idle_for > PING_AFTER_IDLE {
-                    with_timeout(PING_TIMEOUT, conn.ping()).await?;
-                }
-                Ok(true)
-            })
-        })
-        .after_connect(move |conn, _| {
-            let identity = observer.clone();
-            Box::pin(async move {
-                conn.execute(BEGIN_SESSION).await?;
-                system_id::observe(conn, &identity).await
-            })
-        })
         .connect_lazy_with(options(settings)?);
     let options = pool.connect_options();
+    tokio::spawn(look_for_new_primary(
+        options.clone(),
+        Arc::downgrade(&primary),
+    ));
     let backend = Backend {
         dialect: &MYSQL,
         address: Some(settings.endpoint.address().into()),
+        failovers: Some(primary.failovers.clone()),
         probe: Some(Batcher::new(move |callers| {
-            probe(options.clone(), callers.len())
+            probe_for(callers.len(), options.clone(), primary.clone())
         })),
         statement_timeout: STATEMENT_TIMEOUT,
         identity,
@@ -121,16 +114,75 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
     Ok(SqlStore::new(pool.clone(), pool, backend))
 }
 
-/// Opens a connection outside of the pool and closes it. Returns the same result for each caller.
-async fn probe(options: Arc<AnyConnectOptions>, callers: usize) -> Vec<Result<()>> {
+fn pool_options(primary: &Arc<Primary>, identity: &Identity) -> AnyPoolOptions {
+    let (for_old, for_new, identity) = (primary.clone(), primary.clone(), identity.clone());
+    AnyPoolOptions::new()
+        .acquire_timeout(CONNECT_TIMEOUT)
+        .idle_timeout(IDLE_TIMEOUT)
+        .test_before_acquire(false)
+        .before_acquire(move |conn, meta| Box::pin(may_reuse(conn, meta, for_old.clone())))
+        .after_connect(move |conn, _| {
+            let (primary, identity) = (for_new.clone(), identity.clone());
+            Box::pin(async move {
+                conn.execute(BEGIN_SESSION).await?;
+                // The pool only logs this error. Callers get it from the probe.
+                primary.admit(conn).await.map_err(sqlx::Error::config)?;
+                primary.record_use();
+                system_id::observe(conn, &identity).await
+            })
+        })
+}
+
+async fn may_reuse(
+    conn: &mut AnyConnection,
+    meta: PoolConnectionMetadata,
+    primary: Arc<Primary>,
+) -> sqlx::Result<bool> {
+    primary.record_use();
+    if !primary.is_reached_by(meta.age) {
+        return Ok(false);
+    }
+    if meta.idle_for > PING_AFTER_IDLE {
+        with_timeout(PING_TIMEOUT, conn.ping()).await?;
+    }
+    Ok(true)
+}
+
+/// A busy pool opens no connections by itself. Ends when the store is dropped.
+async fn look_for_new_primary(options: Arc<AnyConnectOptions>, primary: Weak<Primary>) {
+    loop {
+        tokio::time::sleep(PRIMARY_CHECK_INTERVAL).await;
+        let Some(primary) = primary.upgrade() else {
+            return;
+        };
+        if primary.take_use()
+            && let Err(error) = probe(&options, &primary).await
+        {
+            tracing::debug!(%error, "cannot look for a new primary");
+        }
+    }
+}
+
+/// Opens a connection outside of the pool and closes it.
+async fn probe(options: &AnyConnectOptions, primary: &Primary) -> Result<()> {
     let connect = async {
         let mut conn = options.connect().await?;
         conn.execute(BEGIN_SESSION).await?;
-        conn.close().await
+        let admitted = primary.admit(&mut conn).await;
+        conn.close().await.map(|()| admitted)
     };
     // Its callers wait no longer, and later ones wait for the next probe.
     let probed = with_timeout(CONNECT_TIMEOUT - PROBE_DELAY, connect).await;
-    let probed = probed.map_err(errors::classify);
+    probed.map_err(errors::classify)?
+}
+
+/// Probes once, and returns the same result for each caller.
+async fn probe_for(
+    callers: usize,
+    options: Arc<AnyConnectOptions>,
+    primary: Arc<Primary>,
+) -> Vec<Result<()>> {
+    let probed = probe(&options, &primary).await;
     let copy = |_| {
         probed
             .as_ref()

@@ -4,7 +4,8 @@
 //! A pool reports the same timeout whether the server is down, slow, or all connections are in use.
 
 use super::Backend;
-use super::tx::{Session, timed_out};
+use super::limits::timed_out;
+use super::tx::Session;
 use futures::future::BoxFuture;
 use model::error::{Error, Result};
 use sqlx::pool::PoolConnection;

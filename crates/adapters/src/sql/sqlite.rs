@@ -40,6 +40,7 @@ pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore
         dialect: &SQLITE,
         address: None,
         probe: None,
+        failovers: None,
         statement_timeout: Duration::MAX,
         identity: Identity::default(),
     };

@@ -7,12 +7,12 @@
 
 use super::Backend;
 use super::bind::Bind;
+use super::limits::{Limits, with_timeout};
 use model::Uid;
 use model::error::Result;
 use sqlx::any::AnyRow;
 use sqlx::pool::PoolConnection;
 use sqlx::{Any, AssertSqlSafe, Executor};
-use std::io::{Error as IoError, ErrorKind};
 use std::time::Duration;
 
 /// How long a rollback may take before the connection is closed instead.
@@ -21,6 +21,7 @@ const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Session {
     conn: PoolConnection<Any>,
     backend: Backend,
+    limits: Limits,
     /// No statement or transaction is in progress.
     idle: bool,
 }
@@ -29,6 +30,7 @@ impl Session {
     pub(super) fn new(conn: PoolConnection<Any>, backend: Backend) -> Self {
         Self {
             conn,
+            limits: Limits::new(&backend),
             backend,
             idle: true,
         }
@@ -41,7 +43,7 @@ impl Session {
     ) -> Result<Vec<AnyRow>> {
         let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
-        let fetched = with_timeout(self.timeout(), query.fetch_all(&mut *self.conn)).await;
+        let fetched = self.limits.run(query.fetch_all(&mut *self.conn)).await;
         self.end(was_idle, fetched)
     }
 
@@ -52,19 +54,15 @@ impl Session {
     ) -> Result<Option<AnyRow>> {
         let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
-        let fetched = with_timeout(self.timeout(), query.fetch_optional(&mut *self.conn)).await;
+        let fetched = self.limits.run(query.fetch_optional(&mut *self.conn)).await;
         self.end(was_idle, fetched)
     }
 
     async fn run(&mut self, sql: impl Into<String>, values: impl Bind) -> Result<u64> {
         let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
         let was_idle = self.start();
-        let done = with_timeout(self.timeout(), query.execute(&mut *self.conn)).await;
+        let done = self.limits.run(query.execute(&mut *self.conn)).await;
         self.end(was_idle, done).map(|done| done.rows_affected())
-    }
-
-    fn timeout(&self) -> Duration {
-        self.backend.statement_timeout
     }
 
     fn start(&mut self) -> bool {
@@ -83,21 +81,10 @@ impl Drop for Session {
     fn drop(&mut self) {
         if !self.idle {
             self.conn.close_on_drop();
+        } else {
+            self.limits.release(&mut self.conn);
         }
     }
-}
-
-pub(super) async fn with_timeout<T>(
-    timeout: Duration,
-    statement: impl Future<Output = sqlx::Result<T>>,
-) -> sqlx::Result<T> {
-    let done = tokio::time::timeout(timeout, statement).await;
-    done.map_err(|_| timed_out(timeout))?
-}
-
-/// The error for a server that did not answer within `timeout`.
-pub(super) fn timed_out(timeout: Duration) -> sqlx::Error {
-    IoError::new(ErrorKind::TimedOut, format!("no answer within {timeout:?}")).into()
 }
 
 /// Ends with `commit` or `rollback`. If it is dropped earlier, its connection is closed.
@@ -108,7 +95,7 @@ pub(super) struct Tx {
 impl Tx {
     pub(super) async fn begin(mut session: Session, statement: &'static str) -> Result<Self> {
         session.start();
-        let begun = with_timeout(session.timeout(), session.conn.execute(statement)).await;
+        let begun = session.limits.run(session.conn.execute(statement)).await;
         session.end(false, begun)?;
         Ok(Self { session })
     }
@@ -149,8 +136,8 @@ impl Tx {
 
     /// After an error the transaction must not be used any more.
     pub(super) async fn commit(&mut self) -> Result<()> {
-        let timeout = self.session.timeout();
-        let committed = with_timeout(timeout, self.session.conn.execute("COMMIT")).await;
+        let Session { conn, limits, .. } = &mut self.session;
+        let committed = limits.run(conn.execute("COMMIT")).await;
         match committed {
             Ok(_) => {
                 self.session.idle = true;
@@ -170,7 +157,8 @@ impl Tx {
     /// Also ends transactions that only read. If the database has already rolled back on its own,
     /// ROLLBACK fails, and the connection is closed.
     pub(super) async fn rollback(&mut self) {
-        let done = with_timeout(ROLLBACK_TIMEOUT, self.session.conn.execute("ROLLBACK")).await;
+        let Session { conn, limits, .. } = &mut self.session;
+        let done = with_timeout(ROLLBACK_TIMEOUT, limits.run(conn.execute("ROLLBACK"))).await;
         self.session.idle = done.is_ok();
     }
 }

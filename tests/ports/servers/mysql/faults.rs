@@ -11,6 +11,7 @@ use model::error::{Error, Result};
 use model::rows::CommandOutcome;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
+use testkit::servers::MARIADB;
 
 /// Asserts that the call failed with `Unavailable`, and that the error message contains `parts`.
 fn assert_unavailable<T: Debug>(result: Result<T>, parts: &[&str]) {
@@ -47,12 +48,57 @@ async fn a_read_only_server_is_unavailable_for_writes(server: &str) {
     let command = create_chat(&store).await;
     server.execute("SET GLOBAL read_only = 1").await;
     assert_unavailable(apply(&store, &command).await, &["it is read-only"]);
+    assert_unavailable(store.check_writable().await, &["it is read-only"]);
     store.schema_ready().await.unwrap();
+    // A program that has never written to this server takes it for a replica.
+    assert_unavailable(server.store().schema_ready().await, &["it is read-only"]);
     server.execute("SET GLOBAL read_only = 0").await;
+    store.check_writable().await.unwrap();
     assert_eq!(
         apply_with_retries(&store, &command).await,
         CommandOutcome::New
     );
+    store.close().await;
+}
+
+/// The errors of Galera and Group Replication, raised by a trigger.
+#[tokio::test]
+async fn errors_of_a_node_of_a_cluster_are_no_fault_of_the_command() {
+    let Some(database) = Database::with_own_tables(MARIADB).await else {
+        return;
+    };
+    let store = database.store();
+    let command = create_chat(&store).await;
+    for number in [1036, 1047, 1874, 3032, 3100, 3101, 3796, 3799] {
+        let trigger = format!(
+            "CREATE OR REPLACE TRIGGER fail BEFORE INSERT ON chats FOR EACH ROW \
+             SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = {number}"
+        );
+        database.execute(trigger).await;
+        match (number, apply(&store, &command).await) {
+            (3101, result) => assert!(matches!(result, Err(Error::Busy(_))), "{result:?}"),
+            (_, result) => assert_unavailable(result, &[]),
+        }
+    }
+    store.close().await;
+}
+
+/// The address leads to a server with another `server_id`, which is all that the store sees of a
+/// failover.
+#[tokio::test]
+async fn work_on_the_old_primary_ends_when_there_is_a_new_one() {
+    let Some(server) = PrivateDatabaseServer::start(MARIADB).await else {
+        return;
+    };
+    let store = server.store();
+    let fail_over_and_work_for_ever = async {
+        server.execute("SET GLOBAL server_id = 7").await;
+        std::future::pending::<()>().await;
+    };
+    let work = store.with_index_lock(fail_over_and_work_for_ever);
+    let ended = tokio::time::timeout(TIMEOUT, work).await.unwrap();
+    assert_unavailable(ended, &["another server has become the primary"]);
+    store.check_writable().await.unwrap();
     store.close().await;
 }
 

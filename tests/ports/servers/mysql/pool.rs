@@ -3,10 +3,12 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use super::database::Database;
+use super::private_server::TIMEOUT;
 use adapters::sql::{SqlStore, open_mysql};
 use futures::future::select_all;
 use model::error::Error;
 use std::time::Duration;
+use testkit::eventually::eventually;
 use testkit::servers::MARIADB;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -70,6 +72,19 @@ async fn an_idle_connection_that_was_lost_is_replaced() {
     };
     let _lost = lose_connection_after(listener, &database, use_and_leave_idle).await;
     store.schema_ready().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_connection_that_is_lost_while_it_returns_to_the_pool_is_replaced() {
+    let Some(database) = Database::new(MARIADB).await else {
+        return;
+    };
+    let (store, listener) = store_behind_listener(&database, 1).await;
+    let use_once = async { store.schema_ready().await.unwrap() };
+    let _lost = lose_connection_after(listener, &database, use_once).await;
+    eventually(TIMEOUT, || store.schema_ready(), Result::is_ok)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]

@@ -7,6 +7,9 @@ use model::error::Error;
 use sqlx::mysql::MySqlDatabaseError;
 use std::io;
 
+/// The end of the error of a server that accepts no writes.
+pub(super) const READ_ONLY: &str = "it is read-only; check that the address is that of the primary";
+
 /// What an error number means for the caller.
 enum Meaning {
     /// Another transaction wrote the same key or row.
@@ -33,6 +36,9 @@ fn meaning(number: u16) -> Meaning {
         1022 | 1062 | 1169 | 1586 | 1859 | 1020 => Conflict,
         // Lock wait timeout, deadlock, or a row that is locked under NOWAIT.
         1205 | 1213 | 3572 => Busy,
+        // Group Replication has rolled back a transaction that conflicts with one of another node.
+        // Galera reports that as a deadlock.
+        3101 => Busy,
         // NULL in a NOT NULL column, no default, or a value that is out of range, truncated, of the
         // wrong type or character set, too long, too large for a packet or row, or refused by a
         // CHECK.
@@ -50,8 +56,10 @@ fn meaning(number: u16) -> Meaning {
         }
         1049 | 1046 => Unavailable(CHECK_DATABASE),
         1146 | 1054 => Unavailable(RUN_MIGRATE),
-        1290 | 1836 | 1792 => {
-            Unavailable("it is read-only; check that the address is that of the primary")
+        1036 | 1290 | 1792 | 1836 | 1874 => Unavailable(READ_ONLY),
+        // A node of Galera (1047) or of Group Replication is joining, leaving or in a minority.
+        1047 | 3032 | 3100 | 3796..=3799 => {
+            Unavailable("check that the node is a working member of its cluster")
         }
         1021 | 1026 | 1030 | 1114 | 3 | 28 => Unavailable("check the disk of the server"),
         1037 | 1038 | 1041 => Unavailable("check the memory of the server"),
@@ -119,7 +127,8 @@ fn unavailable(error: &sqlx::Error, check: &str) -> Error {
 
 /// A COMMIT that failed because of a duplicate key, a lock or a read-only server wrote nothing.
 /// After any other error the outcome is unknown: the connection may have been lost, or the server
-/// may have crashed, before or after the commit.
+/// may have crashed, before or after the commit. Group Replication also rolls back (3101) on a node
+/// that leaves its group, although the other nodes may have committed.
 pub(super) fn classify_commit(error: sqlx::Error) -> Error {
     match number(&error) {
         Some(1062 | 1205 | 1213 | 1290 | 1792 | 1836) => classify(error),

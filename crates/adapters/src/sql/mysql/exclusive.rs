@@ -5,6 +5,7 @@
 
 use super::super::SqlStore;
 use super::super::decode::ColumnReader;
+use super::super::limits::Limits;
 use model::error::Result;
 use sqlx::{Connection, Executor};
 use std::time::Duration;
@@ -16,13 +17,15 @@ const PING_INTERVAL: Duration = Duration::from_secs(15);
 
 impl SqlStore {
     /// Runs `work` on the search index. `None`, without running it, if another process does such
-    /// work. Stops `work` with an error if the connection to the server is lost.
+    /// work. Stops `work` with an error if the connection to the server is lost, or if another
+    /// server becomes the primary: that one does not know the lock.
     pub async fn with_index_lock<T>(&self, work: impl Future<Output = T>) -> Result<Option<T>> {
         let mut conn = self.backend.acquire(&self.writes).await?.detach();
-        let locked = async {
+        let mut limits = Limits::new(&self.backend);
+        let locked = limits.run(async {
             conn.execute(CLOSE_WHEN_IDLE).await?;
             conn.fetch_one(LOCK).await
-        };
+        });
         let row = locked.await.map_err(|error| self.backend.error(error))?;
         if ColumnReader::over(&row).get::<Option<i64>>()? != Some(1) {
             let _ = conn.close().await;
@@ -30,8 +33,10 @@ impl SqlStore {
         }
         let connection_lost = async {
             loop {
-                tokio::time::sleep(PING_INTERVAL).await;
-                if let Err(error) = conn.ping().await {
+                if let Ok(error) = tokio::time::timeout(PING_INTERVAL, limits.failover()).await {
+                    return error;
+                }
+                if let Err(error) = limits.run(conn.ping()).await {
                     return error;
                 }
             }

@@ -1,0 +1,112 @@
+//! Follows the primary from one server to the next.
+//!
+//! After a failover, only new connections reach the new primary. The old ones stay open, to a
+//! server that is read-only and falls behind, that never answers, or that still accepts writes
+//! which are then lost. So each new connection tells which server it has reached. If that is
+//! another one that accepts writes, all older connections are given up, also those in use.
+
+use super::super::SqlStore;
+use super::super::decode::ColumnReader;
+use super::errors::{self, READ_ONLY};
+use model::error::{Error, Result};
+use parking_lot::Mutex;
+use sqlx::any::AnyRow;
+use sqlx::{AnyConnection, Executor};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// `read_only` is a number in MySQL, and a word since MariaDB 12.
+const SELECT_SERVER: &str = "SELECT \
+    CAST(CONCAT(@@hostname, ':', @@port, ' with server_id ', @@server_id) AS CHAR(320)), \
+    CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only";
+
+#[derive(Default)]
+pub(super) struct Primary {
+    current: Mutex<Option<Current>>,
+    /// Sends when the primary has changed. Each connection that is in use has a receiver.
+    pub(super) failovers: watch::Sender<()>,
+    was_used: AtomicBool,
+}
+
+struct Current {
+    name: String,
+    since: Instant,
+}
+
+/// What a server says about itself.
+struct Server {
+    name: String,
+    is_read_only: bool,
+}
+
+impl Primary {
+    /// Takes the server of a new connection for the primary. `Unavailable`: it is a replica, whose
+    /// rows may be old. A primary that has become read-only is still read until there is a new one.
+    pub(super) async fn admit(&self, conn: &mut AnyConnection) -> Result<()> {
+        let row = conn.fetch_one(SELECT_SERVER).await;
+        self.record(decode(&row.map_err(errors::classify)?)?, Instant::now())
+    }
+
+    /// Whether a connection of this age leads to the primary.
+    pub(super) fn is_reached_by(&self, age: Duration) -> bool {
+        let current = self.current.lock();
+        current.as_ref().is_some_and(|it| age <= it.since.elapsed())
+    }
+
+    pub(super) fn record_use(&self) {
+        self.was_used.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a connection is in use, or was since the last call.
+    pub(super) fn take_use(&self) -> bool {
+        self.was_used.swap(false, Ordering::Relaxed) || self.failovers.receiver_count() > 0
+    }
+
+    fn record(&self, server: Server, now: Instant) -> Result<()> {
+        let mut current = self.current.lock();
+        if current.as_ref().is_some_and(|it| it.name == server.name) {
+            return Ok(());
+        }
+        server.check_writable()?;
+        let name = server.name;
+        if let Some(Current { name: old, .. }) = &*current {
+            tracing::warn!(
+                old,
+                new = name,
+                "the database has a new primary; connections to the old one are closed"
+            );
+            self.failovers.send_replace(());
+        }
+        *current = Some(Current { name, since: now });
+        Ok(())
+    }
+}
+
+impl Server {
+    fn check_writable(&self) -> Result<()> {
+        if self.is_read_only {
+            let problem = format!("the server is {}; {READ_ONLY}", self.name);
+            return Err(Error::unavailable("database", problem));
+        }
+        Ok(())
+    }
+}
+
+impl SqlStore {
+    /// `Unavailable` if the server is read-only.
+    pub async fn check_writable(&self) -> Result<()> {
+        let row = self.fetch_optional(SELECT_SERVER, ()).await?;
+        let row = row.ok_or_else(|| Error::internal("a SELECT without a table returned no row"))?;
+        let checked = decode(&row)?.check_writable();
+        checked.map_err(|error| self.backend.with_address(error))
+    }
+}
+
+fn decode(row: &AnyRow) -> Result<Server> {
+    let mut row = ColumnReader::over(row);
+    Ok(Server {
+        name: row.get()?,
+        is_read_only: row.get::<i64>()? != 0,
+    })
+}
