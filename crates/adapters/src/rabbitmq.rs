@@ -40,6 +40,7 @@ use model::{Millis, clock};
 use notifications::Notifications;
 use ports::{Deliveries, Subscriber};
 use publish::{Channels, PublishOutcome, SLOTS, batcher};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -55,7 +56,7 @@ const CONNECTION_WAIT: Duration = Duration::from_secs(10);
 /// How this program uses RabbitMQ.
 #[derive(Clone, Debug)]
 pub struct RabbitSettings {
-    /// `amqps://user:password@host:port/vhost`.
+    /// `amqps://user:password@host:port/vhost`, or with several hosts, separated by commas.
     pub endpoint: Endpoint,
     /// The system that this program belongs to. It connects once the id is known, and uses only a
     /// virtual host of this system.
@@ -164,6 +165,15 @@ impl RabbitQueue {
         match &self.inner.management {
             Some(management) => management.depths().await.map(Some),
             None => Ok(None),
+        }
+    }
+
+    /// How many more members the cluster could give each queue and stream. Empty without a
+    /// management API.
+    pub async fn missing_members(&self) -> Result<BTreeMap<String, usize>> {
+        match &self.inner.management {
+            Some(management) => management.missing_members().await,
+            None => Ok(BTreeMap::new()),
         }
     }
 

@@ -24,7 +24,7 @@ pub use index::{IndexWriteOutcome, index_lag, index_writes};
 pub use journal::{journal_reach, journal_status, replayed};
 pub use numbers::{number_assigned, number_block_reserved, number_gap};
 pub use process::component_ready;
-pub use queues::{delivered, enqueued, settled};
+pub use queues::{delivered, enqueued, queue_missing_members, settled};
 pub use upkeep::{count_drift, damaged_row, folded, reconciled};
 
 use crate::declare;

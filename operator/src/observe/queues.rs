@@ -5,8 +5,9 @@ use crate::crd::Role;
 use crate::failure::Failure;
 use crate::sample::{self, COLUMNS, Progress, Sample, queue_metrics};
 use crate::scaling::QueueMetrics;
+use futures::future::select_ok;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use model::endpoint::check_credentials;
+use model::endpoint::{check_credentials, urls_of_hosts};
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Response, StatusCode, Url, redirect};
 use std::collections::{BTreeMap, HashMap};
@@ -14,6 +15,8 @@ use std::time::Duration;
 
 /// Shorter than the time between two requests, because the reconcile waits for the response.
 const TIMEOUT: Duration = Duration::from_secs(4);
+/// With several hosts, each is asked this much later than the one before, unless that has answered.
+const NEXT_HOST_DELAY: Duration = Duration::from_millis(300);
 /// How long queues can be missing or of unknown length after a start: workers declare them, and
 /// RabbitMQ reports their lengths seconds later.
 const START_TIME: SignedDuration = SignedDuration::from_secs(60);
@@ -25,7 +28,7 @@ const MAX_BYTES: usize = 1 << 20;
 /// The access to the management API. It contains passwords, so it does not implement `Debug`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ManagementApi {
-    /// `https://user:password@host:15671`.
+    /// `https://user:password@host:15671`, or with several hosts, separated by commas.
     pub url: String,
     /// `amqps://user:password@host/vhost`. Only the virtual host is used.
     pub broker_url: String,
@@ -142,14 +145,14 @@ impl ManagementClient {
         api: &ManagementApi,
         now: Timestamp,
     ) -> Result<Sample, Failure> {
-        let url = queues_url(api)?;
+        let urls = queues_urls(api)?;
         let client = self.http_client(api).map_err(|error| {
             Failure::new(
                 "CertificateInvalid",
                 format!("spec.rabbitmq.tls.caSecretRef: {error}"),
             )
         })?;
-        let response = get(&client, url).await.map_err(unreachable)?;
+        let response = get_any(&client, urls).await.map_err(unreachable)?;
         match response.status() {
             StatusCode::OK => {}
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
@@ -195,6 +198,18 @@ impl ManagementClient {
     }
 }
 
+/// The first response of any of these URLs.
+async fn get_any(client: &Client, urls: Vec<Url>) -> reqwest::Result<Response> {
+    let mut requests = Vec::new();
+    for (position, url) in (0..).zip(urls) {
+        requests.push(Box::pin(async move {
+            tokio::time::sleep(NEXT_HOST_DELAY * position).await;
+            get(client, url).await
+        }));
+    }
+    select_ok(requests).await.map(|(response, _)| response)
+}
+
 /// Sends a request, and repeats it once if the connection was lost. RabbitMQ closes a connection
 /// five seconds after its last response (4.0, measured), which is about when the next request is
 /// sent.
@@ -207,13 +222,8 @@ async fn get(client: &Client, url: Url) -> reqwest::Result<Response> {
     }
 }
 
-/// The URL that lists the queues of the system's virtual host, with only the needed columns.
-fn queues_url(api: &ManagementApi) -> Result<Url, Failure> {
-    const HINT: &str = "write https://USER:PASSWORD@HOST:15671";
-    let invalid = |problem: &str| {
-        let text = format!("spec.rabbitmq.managementURLSecretRef: {problem}: {HINT}");
-        Failure::new("AddressInvalid", text)
-    };
+/// `queues_url` for each host of the management API.
+fn queues_urls(api: &ManagementApi) -> Result<Vec<Url>, Failure> {
     for (field, url) in [
         ("managementURLSecretRef", &api.url),
         ("urlSecretRef", &api.broker_url),
@@ -223,9 +233,18 @@ fn queues_url(api: &ManagementApi) -> Result<Url, Failure> {
             Failure::new("AddressInvalid", text)
         })?;
     }
-    let mut url: Url = api
-        .url
-        .trim()
+    let urls = urls_of_hosts(api.url.trim());
+    urls.iter().map(|url| queues_url(api, url)).collect()
+}
+
+/// The URL that lists the queues of the system's virtual host, with only the needed columns.
+fn queues_url(api: &ManagementApi, host_url: &str) -> Result<Url, Failure> {
+    const HINT: &str = "write https://USER:PASSWORD@HOST:15671";
+    let invalid = |problem: &str| {
+        let text = format!("spec.rabbitmq.managementURLSecretRef: {problem}: {HINT}");
+        Failure::new("AddressInvalid", text)
+    };
+    let mut url: Url = host_url
         .parse()
         .map_err(|_| invalid("the value is not a URL"))?;
     match url.scheme() {
@@ -256,7 +275,7 @@ fn queues_url(api: &ManagementApi) -> Result<Url, Failure> {
 /// The virtual host in the URL of the broker, percent-encoded. Without a name it is `/`, as in the
 /// programs (`crates/adapters/src/rabbitmq/connection.rs`).
 fn virtual_host(broker_url: &str) -> String {
-    let url: Option<Url> = broker_url.trim().parse().ok();
+    let url: Option<Url> = urls_of_hosts(broker_url.trim())[0].parse().ok();
     let path = url.as_ref().map_or("", Url::path);
     match path.strip_prefix('/') {
         None | Some("") => "%2F".to_owned(),
@@ -285,23 +304,28 @@ mod tests {
         }
     }
 
+    fn first_url(api: &ManagementApi) -> Result<Url, Failure> {
+        queues_urls(api).map(|mut urls| urls.swap_remove(0))
+    }
+
     #[test]
     fn the_url_lists_the_queues_of_the_virtual_host_in_the_broker_url() {
         for (broker_url, path) in [
             ("amqps://u:p@rabbit:5671/chat", "/api/queues/chat"),
+            ("amqps://u:p@a:5671,b:5671/chat", "/api/queues/chat"),
             ("amqps://u:p@rabbit/a%2Fb", "/api/queues/a%2Fb"),
             ("amqps://u:p@rabbit/%2F", "/api/queues/%2F"),
             ("amqps://u:p@rabbit", "/api/queues/%2F"),
             ("amqps://u:p@rabbit/", "/api/queues/%2F"),
         ] {
-            let url = queues_url(&api("https://u:p@rabbit:15671/", broker_url)).unwrap();
+            let url = first_url(&api("https://u:p@rabbit:15671/", broker_url)).unwrap();
             assert_eq!(url.path(), path);
             let query: Vec<_> = url.query_pairs().into_owned().collect();
             let expected = [("columns", COLUMNS), ("enable_queue_totals", "true")];
             let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
             assert_eq!(query, expected);
         }
-        let proxied = queues_url(&api("https://u:p@proxy/rabbit", "amqps://rabbit/chat")).unwrap();
+        let proxied = first_url(&api("https://u:p@proxy/rabbit", "amqps://rabbit/chat")).unwrap();
         assert_eq!(proxied.path(), "/rabbit/api/queues/chat");
     }
 
@@ -337,17 +361,17 @@ mod tests {
     #[test]
     fn an_invalid_management_url_is_explained_without_its_password() {
         let mut plaintext = api("http://u:canary@rabbit:15672", "amqp://rabbit/chat");
-        let failure = queues_url(&plaintext).unwrap_err();
+        let failure = first_url(&plaintext).unwrap_err();
         assert!(failure.message.contains("without TLS"));
         plaintext.allows_plaintext = true;
-        assert!(queues_url(&plaintext).is_ok());
+        assert!(first_url(&plaintext).is_ok());
         for url in [
             "canary",
             "amqp://u:canary@rabbit",
             "https://u:1/canary@rabbit",
             "",
         ] {
-            let failure = queues_url(&api(url, "amqps://rabbit/chat")).unwrap_err();
+            let failure = first_url(&api(url, "amqps://rabbit/chat")).unwrap_err();
             assert_eq!(failure.reason, "AddressInvalid");
             assert!(!failure.message.contains("canary"));
         }
@@ -372,6 +396,21 @@ mod tests {
         let (mut second, _) = listener.accept().await.unwrap();
         read_request(&mut second).await;
         second.write_all(RESPONSE).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_host_that_refuses_connections_or_is_silent_is_passed_over() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let [silent, working] = [&silent, &listener].map(|it| it.local_addr().unwrap());
+        let url = format!("http://u:p@127.0.0.1:1,{silent},{working}");
+        let mut api = api(&url, "amqp://rabbit/chat");
+        api.allows_plaintext = true;
+        tokio::spawn(close_on_second_request(listener));
+        let client = ManagementClient::default();
+        let sample = client.read_sample(&api, Timestamp::UNIX_EPOCH).await;
+        assert_eq!(sample.err().map(|failure| failure.message), None);
     }
 
     #[tokio::test]

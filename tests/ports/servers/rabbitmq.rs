@@ -8,6 +8,7 @@ mod commands;
 mod connect;
 mod faults;
 mod journal;
+mod nodes;
 mod notifications;
 mod owner;
 mod poison;

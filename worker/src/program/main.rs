@@ -8,6 +8,7 @@ mod args;
 mod audit;
 mod dead_letters;
 mod migrate;
+mod queue_members;
 mod reconcile;
 mod reindex;
 mod run;

@@ -52,6 +52,10 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
         .queues()
         .contains(&Queue::Messages)
         .then(|| AbortOnDropHandle::new(tokio::spawn(apply_journal_limits(cluster.clone()))));
+    let _reports_members = role.queues().contains(&Queue::Messages).then(|| {
+        let report = crate::queue_members::report(cluster.queue.clone());
+        AbortOnDropHandle::new(tokio::spawn(report))
+    });
     let consumers = worker::start_consumers(&cluster.worker_ports, role.queues());
 
     cluster.stopped(&stop).await;

@@ -13,7 +13,7 @@ use futures::StreamExt;
 use lapin::tcp::{RustlsConnector, RustlsConnectorConfig};
 use lapin::uri::AMQPUri;
 use lapin::{AsyncTcpStream, Connection, ConnectionProperties, Event};
-use model::endpoint::Endpoint;
+use model::endpoint::{Endpoint, urls_of_hosts};
 use model::error::{Error, Result};
 use model::{InvalidValue, SystemId};
 use parking_lot::Mutex;
@@ -24,7 +24,7 @@ use std::net::{Shutdown, TcpStream};
 use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -37,12 +37,18 @@ const HEARTBEAT_S: u16 = 5;
 /// How often the status of the connection is checked, in case lapin reports no event when it is
 /// lost.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the leader of a queue may take to answer. A node that is cut off from the others still
+/// sends heartbeats. Longer than the election of a leader (measured: 10 s).
+const NODE_TIMEOUT: Duration = Duration::from_secs(15);
 const NOT_CONNECTED_YET: &str = "not connected yet";
 
 /// Where and how to connect.
 #[derive(Clone)]
 pub(super) struct Broker {
-    uri: AMQPUri,
+    /// One for each host in the address.
+    uris: Arc<[AMQPUri]>,
+    /// How many attempts to connect were made. Each goes to the next host.
+    attempts: usize,
     pub(super) address: Arc<str>,
     tls: Option<RustlsConnector>,
     pub(super) identity: Identity,
@@ -53,18 +59,13 @@ impl Broker {
         let address = endpoint.address();
         let invalid = |problem| Error::invalid("CHAT_RABBITMQ_URL", problem);
         let uses_tls = endpoint.uses_tls("amqps").map_err(invalid)?;
-        let uri = endpoint.url.expose_secret().parse::<AMQPUri>();
-        let mut uri = uri.map_err(|why| {
+        let urls = urls_of_hosts(endpoint.url.expose_secret());
+        let uris: Result<_, _> = urls.iter().map(|url| parse(url)).collect();
+        let uris = uris.map_err(|why| {
             let problem = format!("{address} is not a RabbitMQ URL: {why}");
             let fix = "write amqps://USER:PASSWORD@HOST:PORT/VHOST";
             invalid(InvalidValue::new(problem, fix))
         })?;
-        // By the specification of AMQP URIs, this is the virtual host with an empty name. People
-        // and the Kubernetes operator of RabbitMQ mean the default one.
-        if uri.vhost.is_empty() {
-            uri.vhost = "/".to_owned();
-        }
-        uri.query.heartbeat = Some(HEARTBEAT_S);
         let tls = if uses_tls {
             Some(connector(endpoint).map_err(|why| {
                 let problem = format!("the CA certificates for {address} cannot be used: {why}");
@@ -75,7 +76,8 @@ impl Broker {
         };
         let address = address.into();
         Ok(Self {
-            uri,
+            uris,
+            attempts: 0,
             address,
             tls,
             identity,
@@ -84,12 +86,12 @@ impl Broker {
 
     /// The name of the virtual host, without percent-encoding.
     pub(super) fn vhost(&self) -> &str {
-        &self.uri.vhost
+        &self.uris[0].vhost
     }
 
     /// Connects, unless the virtual host belongs to another system.
     async fn connect_as(
-        &self,
+        &mut self,
         system: SystemId,
         name: &str,
     ) -> Result<(Connection, Socket), String> {
@@ -105,14 +107,43 @@ impl Broker {
         Err(why)
     }
 
-    pub(super) async fn connect(&self, name: &str) -> Result<(Connection, Socket), String> {
+    /// Connects to the first node that answers, beginning after the one that was tried last.
+    pub(super) async fn connect(&mut self, name: &str) -> Result<(Connection, Socket), String> {
+        let mut reasons = Vec::new();
+        for _ in 0..self.uris.len() {
+            self.attempts += 1;
+            match self.connect_to_node(name).await {
+                Ok(connected) => return Ok(connected),
+                Err(why) if self.uris.len() == 1 => reasons.push(why),
+                Err(why) => reasons.push(format!("{}: {why}", self.node())),
+            }
+        }
+        Err(reasons.join(", "))
+    }
+
+    /// The address of the last attempt.
+    fn uri(&self) -> &AMQPUri {
+        &self.uris[self.attempts.saturating_sub(1) % self.uris.len()]
+    }
+
+    /// The host and port of the last attempt.
+    fn node(&self) -> String {
+        let authority = &self.uri().authority;
+        format!("{}:{}", authority.host, authority.port)
+    }
+
+    async fn connect_to_node(&self, name: &str) -> Result<(Connection, Socket), String> {
+        let round = self.attempts.saturating_sub(1) / self.uris.len();
         let socket = Socket::default();
         let runtime = lapin::runtime::default_runtime().map_err(|error| describe(&error))?;
         let (tls, opened, reactor) = (self.tls.clone(), socket.clone(), runtime.clone());
         let open = async move |uri: AMQPUri, _| {
             let (host, port) = (uri.authority.host.as_str(), uri.authority.port);
             let opening = async {
-                let addresses: Vec<_> = tokio::net::lookup_host((host, port)).await?.collect();
+                let mut addresses: Vec<_> = tokio::net::lookup_host((host, port)).await?.collect();
+                // A name can stand for several nodes, and a suspended one still accepts TCP.
+                let first = round.checked_rem(addresses.len()).unwrap_or(0);
+                addresses.rotate_left(first);
                 let stream = AsyncTcpStream::connect(&reactor, addresses).await?;
                 if let AsyncTcpStream::Plain(plain) = &stream {
                     opened.set(plain.get_ref())?;
@@ -126,7 +157,7 @@ impl Broker {
             Ok(opening.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))?)
         };
         let properties = ConnectionProperties::default().with_connection_name(name.into());
-        let connecting = Connection::connector(self.uri.clone(), runtime, open, properties);
+        let connecting = Connection::connector(self.uri().clone(), runtime, open, properties);
         let outcome = match timeout(CONNECT_TIMEOUT, connecting).await {
             Ok(Ok(connection)) => return Ok((connection, socket)),
             Ok(Err(error)) => describe(&error),
@@ -135,6 +166,17 @@ impl Broker {
         socket.shut();
         Err(outcome)
     }
+}
+
+fn parse(url: &str) -> Result<AMQPUri, String> {
+    let mut uri: AMQPUri = url.parse()?;
+    // By the specification of AMQP URIs, this is the virtual host with an empty name. People and
+    // the Kubernetes operator of RabbitMQ mean the default one.
+    if uri.vhost.is_empty() {
+        uri.vhost = "/".to_owned();
+    }
+    uri.query.heartbeat = Some(HEARTBEAT_S);
+    Ok(uri)
 }
 
 fn connector(endpoint: &Endpoint) -> std::io::Result<RustlsConnector> {
@@ -187,6 +229,7 @@ pub(super) enum State {
 #[derive(Clone)]
 pub(super) struct Link {
     state: watch::Receiver<State>,
+    abandoned: Arc<Notify>,
     /// Known whenever there is a connection.
     pub(super) identity: Identity,
     pub(super) address: Arc<str>,
@@ -197,9 +240,11 @@ impl Link {
         let (address, identity) = (broker.address.clone(), broker.identity.clone());
         let why = identity.get().map_or(NOT_KNOWN_YET, |_| NOT_CONNECTED_YET);
         let (sender, state) = watch::channel(State::Down(why.into()));
-        tokio::spawn(supervise(broker, name, sender, stop));
+        let abandoned = Arc::new(Notify::new());
+        tokio::spawn(supervise(broker, name, sender, abandoned.clone(), stop));
         Self {
             state,
+            abandoned,
             identity,
             address,
         }
@@ -225,6 +270,25 @@ impl Link {
         }
     }
 
+    /// Waits for a request on the current connection that needs the leader of a queue. After
+    /// `NODE_TIMEOUT`, drops that connection, which fails the request, and connects to the next
+    /// node. Waits on while the broker is short of memory or disk, which blocks all nodes.
+    pub(super) async fn abandon_if_late<T>(&self, request: impl Future<Output = T>) -> T {
+        let connection = self.connection();
+        let mut request = std::pin::pin!(request);
+        loop {
+            if let Ok(answer) = timeout(NODE_TIMEOUT, &mut request).await {
+                return answer;
+            }
+            if let (Ok(asked), Ok(current)) = (&connection, self.connection())
+                && Arc::ptr_eq(asked, &current)
+                && !current.status().blocked()
+            {
+                self.abandoned.notify_waiters();
+            }
+        }
+    }
+
     /// Waits until the state of the connection changes.
     pub(super) async fn changed(&mut self) {
         if self.state.changed().await.is_err() {
@@ -234,9 +298,10 @@ impl Link {
 }
 
 async fn supervise(
-    broker: Broker,
+    mut broker: Broker,
     name: &'static str,
     state: watch::Sender<State>,
+    abandoned: Arc<Notify>,
     stop: CancellationToken,
 ) {
     let address = broker.address.clone();
@@ -253,12 +318,15 @@ async fn supervise(
         };
         match connected {
             Ok((connection, socket)) => {
-                tracing::info!(%address, name, "connected to RabbitMQ");
+                tracing::info!(%address, node = broker.node(), name, "connected to RabbitMQ");
                 (pause, reported) = (FIRST_PAUSE, None);
                 let connection = Arc::new(connection);
                 state.send_replace(State::Up(connection.clone()));
                 let why = tokio::select! {
                     why = lost(&connection, &address) => why,
+                    () = abandoned.notified() => format!(
+                        "no answer of a queue within {NODE_TIMEOUT:?}; the node may be cut off from the others"
+                    ),
                     why = owner::taken_over(&connection, system) => why,
                     () = stop.cancelled() => {
                         let _ = timeout(CHECK_INTERVAL, connection.close(200, "bye".into())).await;
@@ -351,6 +419,15 @@ mod tests {
                 text.contains("rabbit") && !text.contains("secret"),
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn each_attempt_goes_to_the_next_host() {
+        let mut broker = broker("amqp://u:secret@a:1,b/chat", true).unwrap();
+        for node in ["a:1", "b:5672", "a:1"] {
+            broker.attempts += 1;
+            assert_eq!((&*broker.node(), &*broker.uri().vhost), (node, "chat"));
         }
     }
 

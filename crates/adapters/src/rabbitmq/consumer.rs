@@ -28,6 +28,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The pause between two attempts to move a message to another queue.
 const MOVE_RETRY_PAUSE: Duration = Duration::from_secs(1);
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
+/// After this time without a message, the consumer subscribes again. Nothing else would show that
+/// its node is cut off from the leader of the queue.
+const IDLE_TIME: Duration = Duration::from_secs(10);
 /// How long the first delivery waits for the first check of exchanges and queues.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -78,6 +81,8 @@ pub(super) struct Consumer {
     pub(super) commands: mpsc::UnboundedSender<ReceivedCommand>,
     /// The tasks that acknowledge messages.
     pub(super) acknowledging: TaskTracker,
+    /// Each message that is not acknowledged yet holds a reference.
+    pub(super) unacknowledged: Arc<()>,
     pub(super) cancel: CancellationToken,
 }
 
@@ -97,7 +102,7 @@ impl Consumer {
                 connection = link.wait_for_connection() => connection,
                 () = self.cancel.cancelled() => return None,
             };
-            let error = match self.subscribe(&connection).await {
+            let error = match link.abandon_if_late(self.subscribe(&connection)).await {
                 Ok((channel, stream)) => match self.consume(stream, &channel).await {
                     Ok(()) => return Some(channel),
                     Err(error) => error,
@@ -122,15 +127,15 @@ impl Consumer {
         channel
             .basic_qos(self.prefetch, BasicQosOptions::default())
             .await?;
-        let stream = channel
-            .basic_consume(
-                self.queue.into(),
-                "".into(),
-                BasicConsumeOptions::default(),
-                FieldTable::default(),
-            )
-            .await?;
+        let stream = self.subscribe_on(&channel).await?;
         Ok((channel, stream))
+    }
+
+    async fn subscribe_on(&self, channel: &Channel) -> lapin::Result<Stream> {
+        let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
+        channel
+            .basic_consume(self.queue.into(), "".into(), options, arguments)
+            .await
     }
 
     /// Returns `Ok` after it was cancelled, otherwise the reason why consuming ended.
@@ -140,6 +145,11 @@ impl Consumer {
             let delivery = tokio::select! {
                 delivery = stream.next() => delivery,
                 () = self.cancel.cancelled() => break,
+                () = tokio::time::sleep(IDLE_TIME) => {
+                    let renewed = self.renew(&mut stream, channel, system).await;
+                    renewed.map_err(|error| describe(&error))?;
+                    continue;
+                }
             };
             match delivery {
                 Some(Ok(delivery)) => self.receive(delivery, channel, system),
@@ -147,12 +157,40 @@ impl Consumer {
                 None => return Err("the queue was deleted, or its node left".to_owned()),
             }
         }
-        // Messages that the broker sent before it answered the cancellation are processed too.
-        let cancelled = channel.basic_cancel(stream.tag(), BasicCancelOptions::default());
-        if let Ok(Ok(())) = timeout(CANCEL_TIMEOUT, cancelled).await {
-            while let Some(Ok(delivery)) = stream.next().await {
-                self.receive(delivery, channel, system);
-            }
+        let _ = timeout(CANCEL_TIMEOUT, self.unsubscribe(stream, channel, system)).await;
+        Ok(())
+    }
+
+    /// Replaces the subscription, which needs the leader of the queue and a majority of its
+    /// members. Each subscription has its own prefetch, so this waits until all messages are
+    /// acknowledged, and leaves out suspects, which must arrive one at a time.
+    async fn renew(
+        &self,
+        stream: &mut Stream,
+        channel: &Channel,
+        system: SystemId,
+    ) -> lapin::Result<()> {
+        if self.queue == SUSPECT || Arc::strong_count(&self.unacknowledged) > 1 {
+            return Ok(());
+        }
+        let renewing = async {
+            let old = std::mem::replace(stream, self.subscribe_on(channel).await?);
+            self.unsubscribe(old, channel, system).await
+        };
+        self.inner.consuming().abandon_if_late(renewing).await
+    }
+
+    /// Messages that the broker sent before it answered the cancellation are processed too.
+    async fn unsubscribe(
+        &self,
+        mut stream: Stream,
+        channel: &Channel,
+        system: SystemId,
+    ) -> lapin::Result<()> {
+        let options = BasicCancelOptions::default();
+        channel.basic_cancel(stream.tag(), options).await?;
+        while let Some(Ok(delivery)) = stream.next().await {
+            self.receive(delivery, channel, system);
         }
         Ok(())
     }
@@ -172,6 +210,7 @@ impl Consumer {
             channel.clone(),
             delivery.delivery_tag,
             self.acknowledging.clone(),
+            self.unacknowledged.clone(),
             self.inner.clone(),
         );
         let message = Arc::new(ReceivedMessage::new(

@@ -110,6 +110,7 @@ impl Commands {
             prefetch,
             commands,
             acknowledging: self.acknowledging.clone(),
+            unacknowledged: Arc::default(),
             cancel: self.cancel.clone(),
         };
         self.consumers.push(tokio::spawn(consumer.run()));

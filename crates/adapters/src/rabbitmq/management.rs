@@ -5,16 +5,25 @@
 
 use super::topology::QUEUES;
 use crate::http_client;
-use model::endpoint::Endpoint;
+use futures::future::select_ok;
+use model::endpoint::{Endpoint, urls_of_hosts};
 use model::error::{Error, Result};
 use model::{InvalidValue, Millis};
+use reqwest::{RequestBuilder, Response, Url};
 use secrecy::ExposeSecret;
 use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// With several hosts, each is asked this much later than the one before, unless that has answered.
+const NEXT_HOST_DELAY: Duration = Duration::from_millis(500);
+/// The members that a queue needs to survive the loss of a node. RabbitMQ gives a quorum queue no
+/// more by default, also in a larger cluster.
+const WANTED_MEMBERS: usize = 3;
 /// The maximum age of a figure, with a margin.
 const LAG_MS: i64 = 10_000;
 
@@ -31,7 +40,9 @@ pub struct Depth {
 #[derive(Clone)]
 pub(super) struct Management {
     client: reqwest::Client,
-    queues: reqwest::Url,
+    /// One for each host in the address.
+    urls: Vec<Url>,
+    vhost: String,
     address: Arc<str>,
 }
 
@@ -40,6 +51,10 @@ struct QueueFigures {
     name: String,
     messages_ready: Option<u64>,
     messages_unacknowledged: Option<u64>,
+    /// The nodes that have a copy of a quorum queue or a stream.
+    members: Option<Vec<String>>,
+    /// Those of them that the answering node can reach.
+    online: Option<Vec<String>>,
 }
 
 impl Management {
@@ -47,75 +62,110 @@ impl Management {
         let address = endpoint.address();
         let invalid = |problem| Error::invalid("CHAT_RABBITMQ_MANAGEMENT_URL", problem);
         endpoint.uses_tls("https").map_err(invalid)?;
-        let queues = endpoint.url.expose_secret().parse::<reqwest::Url>();
-        let mut queues = queues.map_err(|why| {
+        let urls = urls_of_hosts(endpoint.url.expose_secret());
+        let urls: Result<_, _> = urls.iter().map(|url| Url::parse(url)).collect();
+        let urls = urls.map_err(|why| {
             let problem = format!("{address} is not a URL: {why}");
             invalid(InvalidValue::new(
                 problem,
                 "write https://USER:PASSWORD@HOST:PORT",
             ))
         })?;
-        queues
-            .path_segments_mut()
-            .expect("a URL of this scheme has a path")
-            .pop_if_empty()
-            .extend(["api", "queues", vhost]);
-        let columns = "name,messages_ready,messages_unacknowledged";
-        queues.query_pairs_mut().append_pair("columns", columns);
         let client = client(endpoint).map_err(|why| {
             let problem = format!("the CA certificates for {address} cannot be used: {why}");
             invalid(InvalidValue::new(problem, "check the CA file"))
         })?;
         Ok(Self {
             client,
-            queues,
+            urls,
+            vhost: vhost.to_owned(),
             address: address.into(),
         })
     }
 
     /// Sets the policy for one queue, which is named like it, or removes that policy.
     pub(super) async fn set_policy(&self, queue: &str, definition: Option<&Value>) -> Result<()> {
-        let mut url = self.queues.clone();
-        url.set_query(None);
-        url.set_path(&self.queues.path().replace("/api/queues/", "/api/policies/"));
-        url.set_path(&format!("{}/{queue}", url.path()));
-        let request = match definition {
-            Some(definition) => self.client.put(url).json(&json!({ "pattern": pattern(queue), "apply-to": "queues", "definition": definition })),
+        let request = |url| match definition {
+            Some(definition) => {
+                let pattern = pattern(queue);
+                let policy =
+                    json!({ "pattern": pattern, "apply-to": "queues", "definition": definition });
+                self.client.put(url).json(&policy)
+            }
             None => self.client.delete(url),
         };
-        request
-            .send()
-            .await
-            .and_then(reqwest::Response::error_for_status)
-            .map(drop)
-            .map_err(|error| Error::unavailable("queue", error.without_url()))
+        let path = ["policies", &self.vhost, queue];
+        self.send(&path, request).await.map(drop)
     }
 
     /// The number of messages in each queue of this virtual host.
     pub(super) async fn depths(&self) -> Result<Vec<Depth>> {
-        let unavailable = |error: reqwest::Error| {
-            let address = &self.address;
-            // The URL in the error contains the password.
-            let error = error.without_url();
-            Error::unavailable("queue", format!("management API at {address}: {error}"))
+        Ok(self.queues().await?.into_iter().map(Depth::from).collect())
+    }
+
+    /// How many more members the cluster could give each queue, up to `WANTED_MEMBERS`.
+    pub(super) async fn missing_members(&self) -> Result<BTreeMap<String, usize>> {
+        let nodes: Vec<IgnoredAny> = self.get(&["nodes"], "name").await?;
+        Ok(missing_members(self.queues().await?, nodes.len()))
+    }
+
+    async fn queues(&self) -> Result<Vec<QueueFigures>> {
+        let columns = "name,messages_ready,messages_unacknowledged,members,online";
+        self.get(&["queues", &self.vhost], columns).await
+    }
+
+    async fn get<T: DeserializeOwned>(&self, path: &[&str], columns: &str) -> Result<T> {
+        let request = |mut url: Url| {
+            url.query_pairs_mut().append_pair("columns", columns);
+            self.client.get(url)
         };
-        let answer = self.client.get(self.queues.clone()).send().await;
-        let answer = answer.and_then(reqwest::Response::error_for_status);
-        let figures: Vec<QueueFigures> = answer
-            .map_err(unavailable)?
-            .json()
-            .await
-            .map_err(unavailable)?;
-        Ok(figures.into_iter().map(Depth::from).collect())
+        let answer = self.send(path, request).await?.json().await;
+        answer.map_err(|error| self.unavailable(error))
+    }
+
+    /// The first successful response of any host. More than one may get the request.
+    async fn send(
+        &self,
+        path: &[&str],
+        request: impl Fn(Url) -> RequestBuilder,
+    ) -> Result<Response> {
+        let mut attempts = Vec::new();
+        for (position, url) in (0..).zip(&self.urls) {
+            let mut url = url.clone();
+            url.path_segments_mut()
+                .expect("a URL of this scheme has a path")
+                .pop_if_empty()
+                .push("api")
+                .extend(path);
+            let request = request(url);
+            attempts.push(Box::pin(async move {
+                tokio::time::sleep(NEXT_HOST_DELAY * position).await;
+                request.send().await?.error_for_status()
+            }));
+        }
+        let response = select_ok(attempts).await.map(|(response, _)| response);
+        response.map_err(|error| self.unavailable(error))
+    }
+
+    fn unavailable(&self, error: reqwest::Error) -> Error {
+        let address = &self.address;
+        // The URL in the error contains the password.
+        let error = error.without_url();
+        Error::unavailable("queue", format!("management API at {address}: {error}"))
     }
 }
 
 impl From<QueueFigures> for Depth {
     fn from(figures: QueueFigures) -> Self {
+        // A node that is cut off from the majority keeps reporting the figures from before.
+        let is_current = match (&figures.members, &figures.online) {
+            (Some(members), Some(online)) => 2 * online.len() > members.len(),
+            _ => true,
+        };
         Self {
             queue: figures.name,
-            ready: figures.messages_ready,
-            unacked: figures.messages_unacknowledged,
+            ready: figures.messages_ready.filter(|_| is_current),
+            unacked: figures.messages_unacknowledged.filter(|_| is_current),
         }
     }
 }
@@ -123,6 +173,20 @@ impl From<QueueFigures> for Depth {
 /// The pattern of a policy that applies to this queue only.
 pub(super) fn pattern(queue: &str) -> String {
     format!("^{}$", queue.replace('.', "\\."))
+}
+
+/// For each queue of this system whose members are known.
+fn missing_members(queues: Vec<QueueFigures>, nodes: usize) -> BTreeMap<String, usize> {
+    let missing = |queue: QueueFigures| {
+        let members = queue.members?.len();
+        Some((
+            queue.name,
+            nodes.min(WANTED_MEMBERS).saturating_sub(members),
+        ))
+    };
+    let queues = queues.into_iter();
+    let own = queues.filter(|queue| queue.name.starts_with("chat."));
+    own.filter_map(missing).collect()
 }
 
 fn client(endpoint: &Endpoint) -> reqwest::Result<reqwest::Client> {
@@ -186,6 +250,32 @@ mod tests {
             let mut depths = empty();
             depths.remove(queue);
             assert_eq!(last_idle(&depths, now), None);
+        }
+    }
+
+    fn queue(name: &str, members: usize, online: usize) -> QueueFigures {
+        QueueFigures {
+            name: name.to_owned(),
+            messages_ready: Some(0),
+            messages_unacknowledged: Some(0),
+            members: Some(vec![String::new(); members]),
+            online: Some(vec![String::new(); online]),
+        }
+    }
+
+    #[test]
+    fn the_figures_of_a_minority_are_unknown() {
+        for (members, online, ready) in [(1, 1, Some(0)), (3, 2, Some(0)), (3, 1, None)] {
+            assert_eq!(Depth::from(queue("a", members, online)).ready, ready);
+        }
+    }
+
+    #[test]
+    fn a_queue_misses_members_until_it_has_three_or_one_on_each_node() {
+        for (members, nodes, missing) in [(1, 1, 0), (1, 3, 2), (2, 5, 1), (3, 5, 0), (5, 5, 0)] {
+            let queues = vec![queue("chat.dead", members, 1), queue("other", 1, 1)];
+            let expected = [("chat.dead".to_owned(), missing)].into();
+            assert_eq!(missing_members(queues, nodes), expected);
         }
     }
 

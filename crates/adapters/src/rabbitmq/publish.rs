@@ -104,7 +104,9 @@ impl Inner {
     pub(super) fn result(&self, outcome: PublishOutcome) -> Result<()> {
         match outcome {
             PublishOutcome::Confirmed => Ok(()),
-            PublishOutcome::Refused => Err(Error::Busy("the queue is full".into())),
+            PublishOutcome::Refused => {
+                Err(Error::Busy("the queue is full or has no leader".into()))
+            }
             PublishOutcome::Returned => {
                 self.topology.report_missing_queue();
                 Err(Error::Unroutable)
@@ -138,7 +140,7 @@ pub(super) fn batcher(queue: Queue, channels: Arc<Channels>) -> Batcher<Vec<u8>,
 pub(super) enum PublishOutcome {
     /// It is safe in a queue.
     Confirmed,
-    /// The queue refused it because it is full.
+    /// The queue refused it because it is full, or has no leader.
     Refused,
     /// The broker returned it because there was no queue for it.
     Returned,
@@ -196,10 +198,11 @@ impl Channels {
         let system = self.link.identity.wait().await;
         message.properties = owner::with_system(message.properties, &system.to_string());
         let (idle, unconfirmed) = (self.idle.clone(), self.stall_detector.start_publish());
+        let link = self.link.clone();
         // In a task of its own, because the channel can only be used again after the confirm,
         // however late that is.
         let sending = tokio::spawn(async move {
-            let confirmation = send(&channel, &message).await?;
+            let confirmation = link.abandon_if_late(send(&channel, &message)).await?;
             drop(unconfirmed);
             idle.lock().push(channel);
             lapin::Result::Ok(confirmation)

@@ -38,6 +38,8 @@ pub(super) struct Acknowledger {
     channel: Channel,
     delivery_tag: u64,
     tasks: TaskTracker,
+    /// Tells the consumer that this message is not acknowledged yet.
+    _unacknowledged: Arc<()>,
     /// Keeps the connection open.
     inner: Arc<Inner>,
 }
@@ -101,12 +103,14 @@ impl Acknowledger {
         channel: Channel,
         delivery_tag: u64,
         tasks: TaskTracker,
+        unacknowledged: Arc<()>,
         inner: Arc<Inner>,
     ) -> Self {
         Self {
             channel,
             delivery_tag,
             tasks,
+            _unacknowledged: unacknowledged,
             inner,
         }
     }

@@ -18,7 +18,8 @@ impl RabbitQueue {
     /// `previous` still consume its queues.
     pub async fn take_over_from(&self, previous: SystemId) -> Result<bool> {
         let system = self.inner.broker.identity.get()?;
-        let connected = self.inner.broker.connect("chatsystem taking over").await;
+        let mut broker = self.inner.broker.clone();
+        let connected = broker.connect("chatsystem taking over").await;
         let (connection, socket) = connected.map_err(|why| self.inner.unavailable(why))?;
         let taken = take_over(&connection, previous, system).await;
         // A failure means that the connection has ended already.

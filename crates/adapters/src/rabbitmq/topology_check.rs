@@ -103,7 +103,12 @@ impl TopologyCheck {
         loop {
             let connection = link.wait_for_connection().await;
             let declares = self.declares.load(Ordering::Relaxed);
-            let checked = self.check_or_declare(&connection, declares).await;
+            let checking = self.check_or_declare(&connection, declares);
+            // A later check may be late: declaring waits for every node, but nothing waits for it.
+            let checked = match self.state() {
+                TopologyState::Correct => checking.await,
+                _ => link.abandon_if_late(checking).await,
+            };
             tokio::time::sleep(MIN_INTERVAL).await;
             tokio::select! {
                 () = link.changed() => {}

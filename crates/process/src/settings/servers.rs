@@ -20,12 +20,13 @@ pub struct ServerSettings {
     #[arg(long = "mysql-url-file", env = "CHAT_MYSQL_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_MYSQL_URL", value_parser = parse::url)]
     mysql_url: SecretString,
-    /// The broker, RabbitMQ 3.10 or later; the path is the virtual host. Required.
+    /// The broker, RabbitMQ 3.10 or later; the path is the virtual host. Required. Can have several
+    /// hosts, separated by commas, which are tried in turn.
     #[arg(long = "rabbitmq-url-file", env = "CHAT_RABBITMQ_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_URL", value_parser = parse::url)]
     rabbitmq_url: SecretString,
-    /// The broker's management API, which shows whether the queues are idle. Unset: gaps (numbers
-    /// that were never stored) stay unexplained.
+    /// The broker's management API, which shows whether the queues are idle and replicated. Can
+    /// have several hosts. Unset: gaps (numbers that were never stored) stay unexplained.
     #[arg(long = "rabbitmq-management-url-file", env = "CHAT_RABBITMQ_MANAGEMENT_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_MANAGEMENT_URL", value_parser = parse::management_url)]
     rabbitmq_management_url: SecretString,
@@ -35,7 +36,7 @@ pub struct ServerSettings {
     #[arg(long = "redis-url-file", env = "CHAT_REDIS_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_REDIS_URL", value_parser = parse::url)]
     redis_url: SecretString,
-    /// The search engine, Elasticsearch 8 or 9. Required.
+    /// The search engine, Elasticsearch 8 or 9, or OpenSearch 3. Required.
     #[arg(long = "elasticsearch-url-file", env = "CHAT_ELASTICSEARCH_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_ELASTICSEARCH_URL", value_parser = parse::url)]
     elasticsearch_url: SecretString,
@@ -234,8 +235,11 @@ fn check_url(url: &str, tls: &str, server: Server, may_be_plain: bool) -> Result
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let host = authority.rsplit('@').next().unwrap_or_default();
     let is_plain = tls.strip_suffix('s') == Some(scheme);
-    if host.is_empty() || host.starts_with(':') || url.contains(char::is_whitespace) {
+    let is_missing = |host: &str| host.is_empty() || host.starts_with(':');
+    if host.split(',').any(is_missing) || url.contains(char::is_whitespace) {
         Err("is not a URL with a host".to_owned())
+    } else if host.contains(',') && !matches!(server, Server::Rabbitmq | Server::Redis) {
+        Err("has several hosts: use one address, such as that of a load balancer".to_owned())
     } else if scheme != tls && !is_plain {
         Err(format!("does not start with {tls}://"))
     } else if is_plain && !may_be_plain {

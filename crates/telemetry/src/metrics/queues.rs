@@ -1,9 +1,10 @@
-//! Metrics of the queues that are inside this process.
+//! Metrics of the queues that are inside this process, and of the members of those in RabbitMQ.
 
-use crate::declare::gauges;
+use crate::declare::{UNKNOWN_VALUES, gauges};
 use crate::declare_metrics;
 use model::command::Queue;
 use prometheus::{IntGauge, IntGaugeVec};
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use strum::VariantNames;
 
@@ -15,6 +16,11 @@ declare_metrics!(
             ("queue", Queue::VARIANTS),
             ("state", &["waiting", "in_flight"]),
         ],
+    );
+    static MISSING_MEMBERS: IntGaugeVec = gauges(
+        "chat_queue_missing_members",
+        "How many more members RabbitMQ's cluster could give a queue, up to three in all.",
+        &[("queue", UNKNOWN_VALUES)],
     );
 );
 
@@ -36,6 +42,15 @@ pub fn delivered(queue: Queue) {
 /// A worker has settled a command that it had taken.
 pub fn settled(queue: Queue) {
     IN_FLIGHT[queue as usize].dec();
+}
+
+/// How many members each queue of the broker lacks. Queues that are left out no longer exist.
+pub fn queue_missing_members(queues: &BTreeMap<String, usize>) {
+    MISSING_MEMBERS.reset();
+    for (queue, missing) in queues {
+        let missing = i64::try_from(*missing).unwrap_or(i64::MAX);
+        MISSING_MEMBERS.with_label_values(&[queue]).set(missing);
+    }
 }
 
 pub(super) fn set_waiting(queue: Queue, commands: i64) {

@@ -65,6 +65,18 @@ fn plaintext_needs_an_explicit_word_for_each_server() {
 }
 
 #[test]
+fn the_broker_can_have_several_hosts_but_the_database_only_one() {
+    let mut settings = settings(&[]);
+    settings.rabbitmq_url = "amqps://u:p@a:5671,b/chat".into();
+    assert!(settings.endpoints().is_ok());
+    settings.rabbitmq_url = "amqps://u:p@a:5671,/chat".into();
+    settings.mysql_url = "mysql://u:p@a,b/chat".into();
+    let error = error(&settings);
+    assert!(error.contains("is not a URL with a host"), "{error}");
+    assert!(error.contains("has several hosts"), "{error}");
+}
+
+#[test]
 fn a_server_can_have_its_own_ca_file() {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str| {
