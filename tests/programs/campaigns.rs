@@ -1,7 +1,10 @@
 //! Tests of other files with many rounds or other servers. They take too long for every change:
 //! `make test-long` runs them.
 
-use crate::{accepted, cluster, crash_points, faults, flow, kill, openapi, tenants};
+use crate::{
+    accepted, broker_failover, cluster, crash_points, failover, faults, flow, kill, openapi,
+    other_servers, tenants,
+};
 use testkit::cluster::{Cluster, Database, Size};
 use testkit::program::Program;
 use testkit::seed::Seed;
@@ -70,6 +73,42 @@ async fn accepted_content_stays_usable_on_a_cluster() {
 #[ignore = "repeats a test of every change with another database: make test-long"]
 async fn the_whole_flow_works_on_a_cluster_with_mysql() {
     flow::check_on_cluster(Database::Mysql).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs replicated servers: make test-long"]
+async fn a_failover_without_loss_breaks_no_promise_and_is_over_in_time() {
+    failover::fail_over_without_loss().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs replicated servers: make test-long"]
+async fn without_the_journal_a_failover_loses_messages() {
+    failover::lose_messages_without_the_journal().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs replicated servers: make test-long"]
+async fn the_loss_of_a_queue_leader_breaks_no_promise_and_is_over_in_time() {
+    broker_failover::lose_leaders().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs replicated servers: make test-long"]
+async fn queues_with_too_few_members_are_reported_until_they_have_grown() {
+    broker_failover::declare_queues_while_the_cluster_forms().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs another server: make test-long"]
+async fn the_whole_flow_works_on_opensearch() {
+    other_servers::check_opensearch().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs another server: make test-long"]
+async fn the_whole_flow_works_on_galera() {
+    other_servers::check_galera().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -64,7 +64,7 @@ pub(crate) async fn check_on_cluster(database: Database) {
 
 /// Runs all checks on a system that no other test uses, and waits until it is at rest. Uses the
 /// admin key if there is one.
-async fn check_everything(addresses: &Addresses) {
+pub(crate) async fn check_everything(addresses: &Addresses) {
     let client = Client::new(addresses).await;
     administration::health_endpoints_report_ready(&client).await;
     applications::applications_are_created_shown_and_renamed(&client).await;

@@ -1,6 +1,7 @@
 //! Black-box tests: they run the real programs and use them over HTTP.
 
 mod accepted;
+mod broker_failover;
 mod browser;
 mod campaigns;
 mod chatctl;
@@ -13,14 +14,17 @@ mod contract;
 mod crash_points;
 mod deliveries;
 mod events;
+mod failover;
 mod faults;
 mod flow;
 mod kill;
 mod monitoring;
 mod naughty;
 mod openapi;
+mod other_servers;
 mod prometheus;
 mod readme;
+mod recovery;
 mod redis_cluster;
 mod restart;
 mod restore;

@@ -27,11 +27,6 @@ impl PrivateServer {
 
     /// The same with additional arguments for the server's command line.
     pub async fn start_with(name: &str, arguments: &[&str]) -> Option<Self> {
-        let mut is_possible = Command::new(format!("{OFFLINE}/is-possible"));
-        if !require_success("root, to start and kill servers", &mut is_possible) {
-            return None;
-        }
-        servers::address(name)?;
         let service = match name {
             servers::MYSQL => "mysql",
             servers::MARIADB => "mariadb",
@@ -40,6 +35,20 @@ impl PrivateServer {
             servers::ELASTICSEARCH => "elasticsearch",
             _ => panic!("{name} is not the address of a server"),
         };
+        Self::start_service(service, name, arguments).await
+    }
+
+    /// The same with a service of `serve` that can replace this kind of server, such as `galera`.
+    pub async fn start_service(
+        service: &'static str,
+        name: &str,
+        arguments: &[&str],
+    ) -> Option<Self> {
+        let mut is_possible = Command::new(format!("{OFFLINE}/is-possible"));
+        if !require_success("root, to start and kill servers", &mut is_possible) {
+            return None;
+        }
+        servers::address(name)?;
         let mut server = Self {
             service,
             arguments: arguments.iter().map(|&word| word.to_owned()).collect(),

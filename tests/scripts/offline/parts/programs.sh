@@ -11,13 +11,19 @@ make_tools() {
         | tar -C "$1" --strip-components=3 -x "${programs[@]/#/./usr/bin/}"
 }
 
+# conda_install PREFIX PACKAGE=VERSION OPTION...: installs the package of conda-forge in the directory PREFIX.
+conda_install() {
+    local conda
+    conda=$(command -v micromamba || command -v conda) || { say "install micromamba or conda, to get $2 from conda-forge"; return 1; }
+    CONDA_PKGS_DIRS=$1.packages "$conda" create --quiet --yes --override-channels --channel conda-forge --prefix "$@"
+    rm -rf --one-file-system "$1.packages"
+}
+
 # conda_forge OUT PACKAGE=VERSION PROGRAM...: copies these programs of the package to the directory OUT.
 conda_forge() {
-    local conda program
-    conda=$(command -v micromamba || command -v conda) || { say "install micromamba or conda, to get $2 from conda-forge"; return 1; }
-    CONDA_PKGS_DIRS=$1/conda/packages "$conda" create --quiet --yes --no-deps --override-channels --channel conda-forge \
-        --prefix "$1/conda/installed" "$2"
-    for program in "${@:3}"; do cp "$1/conda/installed/bin/$program" "$1"; done
+    local program
+    conda_install "$1/conda" "$2" --no-deps
+    for program in "${@:3}"; do cp "$1/conda/bin/$program" "$1"; done
     rm -rf --one-file-system "$1/conda"
 }
 

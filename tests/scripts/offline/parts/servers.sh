@@ -71,3 +71,14 @@ make_elasticsearch() {
     unzip -qoj "$netty"/transport-netty4-*.jar 'META-INF/es-plugins/transport-netty4/*' -d "$netty"
     javac -cp "$1/lib/*" -d "$1/classes" "$here/servers/SearchNode.java"
 }
+
+make_opensearch() {
+    conda_install "$1/installed" "opensearch=$(version opensearch)"
+    mkdir -p "$1/installed/libexec/opensearch/plugins"
+}
+
+make_galera() {
+    debian "$1/debian" trixie extract galera-4
+    cp "$1/debian/usr/lib/libgalera_smm.so" "$1"
+    rm -rf --one-file-system "$1/debian"
+}

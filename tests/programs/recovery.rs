@@ -1,0 +1,107 @@
+//! Measures how soon a cluster under load works again after a failover, and checks its promises.
+
+use crate::cluster::check_cluster;
+use crate::under_load::{PAUSE, Writers};
+use reqwest::Method;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+use testkit::client::Client;
+use testkit::cluster::{Cluster, Servers, Size};
+use testkit::eventually::eventually;
+use testkit::load::Load;
+use testkit::seed::Seed;
+
+pub(crate) const ONE_OF_EACH: Size = Size {
+    apis: 1,
+    workers: 1,
+};
+/// The promised time from a new primary or leader until a message to a new chat can be read.
+pub(crate) const RECOVERY: Duration = Duration::from_secs(5);
+/// The same if the old one is suspended or cut off.
+pub(crate) const RECOVERY_FROM_SILENCE: Duration = Duration::from_secs(30);
+/// A client repeats a request that takes longer.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// Creates that must be accepted before and after each failover.
+const CREATES: u64 = 150;
+
+pub(crate) struct ClusterUnderLoad {
+    pub(crate) cluster: Cluster,
+    client: Client,
+    application: String,
+    writers: Writers,
+    seed: Seed,
+    /// Each failover, the time of its recovery, and the promised time.
+    recoveries: Vec<(String, Duration, Duration)>,
+}
+
+impl ClusterUnderLoad {
+    /// Starts on the shared servers, except those that `replace` replaces.
+    pub(crate) async fn start(replace: impl FnOnce(&mut Servers)) -> Option<Self> {
+        let blocks = [("CHAT_NUMBER_BLOCK", "16")];
+        let cluster = Cluster::start_replacing(replace, ONE_OF_EACH, &[], &blocks).await?;
+        let client = Client::new(&cluster.addresses()).await;
+        let seed = Seed::of_this_run();
+        let mut load = Load::new(u64::MAX).with_pause(3 * PAUSE);
+        load.prepare(&client, 2, 5).await;
+        let writers = Writers::of(load, &client, seed).await;
+        writers.wait_for_more_creates(CREATES).await;
+        Some(Self {
+            cluster,
+            application: client.create_application().await,
+            client,
+            writers,
+            seed,
+            recoveries: Vec::new(),
+        })
+    }
+
+    /// Measures the time from now until a message to a new chat is accepted and can be read.
+    pub(crate) async fn measure_recovery(&mut self, failover: &str, promised: Duration) {
+        let started = Instant::now();
+        let chats = format!("{}/chats", self.application);
+        let chat = self
+            .repeat(Method::POST, &chats, Some(json!({})), 201)
+            .await;
+        let (messages, body) = (format!("{chat}/messages"), json!({ "content": "again" }));
+        let message = self.repeat(Method::POST, &messages, Some(body), 201).await;
+        self.repeat(Method::GET, &message, None, 200).await;
+        let recovery = (failover.to_owned(), started.elapsed(), promised);
+        self.recoveries.push(recovery);
+        self.wait_for_more_creates().await;
+    }
+
+    pub(crate) async fn wait_for_more_creates(&self) {
+        self.writers.wait_for_more_creates(CREATES).await;
+    }
+
+    /// Checks that no promise was broken, and that each recovery was in time.
+    #[expect(clippy::print_stdout, reason = "`make test-long` lists what was found")]
+    pub(crate) async fn finish(self) {
+        let times = self.recoveries.iter();
+        let times = times.map(|(failover, took, _)| format!("{failover}: {took:.1?}"));
+        println!("found: {}", times.collect::<Vec<_>>().join(", "));
+        self.writers.load.end();
+        let history = self.writers.finish().await;
+        check_cluster(&self.cluster, &self.client, &history, self.seed).await;
+        for (failover, took, promised) in self.recoveries {
+            assert!(took <= promised, "{failover}: {took:?}");
+        }
+        self.cluster.stop().await;
+    }
+
+    /// Repeats a request until it has this status. Returns the path of what it has created.
+    async fn repeat(&self, method: Method, path: &str, body: Option<Value>, status: u16) -> String {
+        let send = async || {
+            let mut call = self.client.call(method.clone(), path);
+            if let Some(body) = &body {
+                call = call.json(body);
+            }
+            let response = tokio::time::timeout(REQUEST_TIMEOUT, call.send()).await;
+            response.ok().filter(|response| response.status == status)
+        };
+        let response = eventually(TIMEOUT, send, Option::is_some).await;
+        let created = response.filter(|_| status == 201);
+        created.map(|it| it.location()).unwrap_or_default()
+    }
+}
