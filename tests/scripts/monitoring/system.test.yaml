@@ -556,11 +556,11 @@ tests:
                 Because of its size limit, the journal of chat/acme covers only 50% of its age limit. Restoring an older backup would
                 lose messages.
               runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalFull.md
-  - name: ChatJournalFull stays quiet for a new journal, one at its age limit, and one that was replaced
+  - name: ChatJournalFull stays quiet for a new journal whose workers change, one at its age limit, and one that was replaced
     interval: 1m
     input_series:
       - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="acme"}', values: '90000x60'}
-      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="acme"}', values: '0+60x60'}
+      - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="acme"}', values: '0+60x9 530 660+60x9 1190 1320+60x9 1850 1980+60x30'}
       - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="old"}', values: '90000x60'}
       - {series: 'chat_journal_reach_seconds{namespace="chat", chatsystem="old"}', values: '90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4 90000+60x4'}
       - {series: 'chat_journal_max_age_seconds{namespace="chat", chatsystem="replaced"}', values: '90000x60'}

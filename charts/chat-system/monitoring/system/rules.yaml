@@ -52,11 +52,8 @@ groups:
           / (sum by (cluster, namespace, chatsystem, queue) (rate(chat_batches_total[5m])) > 0)
       - record: namespace_chatsystem_outcome:chat_index_writes:rate5m
         expr: sum by (cluster, namespace, chatsystem, outcome) (rate(chat_index_writes_total[5m]))
-      # How far back the journal reaches, as a share of its age limit.
-      - record: namespace_chatsystem:chat_journal_reach:ratio
-        expr: |
-          max by (cluster, namespace, chatsystem) (chat_journal_reach_seconds)
-          / max by (cluster, namespace, chatsystem) (chat_journal_max_age_seconds)
+      - record: namespace_chatsystem:chat_journal_reach_seconds:max
+        expr: max by (cluster, namespace, chatsystem) (chat_journal_reach_seconds)
       # The database is known to contain what was journaled this long ago.
       - record: namespace_chatsystem:chat_journal_unchecked_seconds:min
         expr: time() - max by (cluster, namespace, chatsystem) (chat_journal_checked_timestamp_seconds)
@@ -226,12 +223,14 @@ groups:
             The check of the journal of {{ $labels.namespace }}/{{ $labels.chatsystem }} is more than 5 minutes behind.
             Until it catches up, messages that the database has lost are missing.
           runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatJournalNotChecked.md
-      # A new journal is short, too, but its reach only grows. It shrinks whenever RabbitMQ removes a segment. A single drop
-      # can come from a new worker or a new journal.
+      # A new journal is short, too, but its reach grows by a second each second. That of a full one stays, and drops whenever
+      # RabbitMQ removes a segment. A single drop can come from a journal that was replaced.
       - alert: ChatJournalFull
         expr: |
-          namespace_chatsystem:chat_journal_reach:ratio < 0.9
-          and resets(namespace_chatsystem:chat_journal_reach:ratio[12h]) > 2
+          namespace_chatsystem:chat_journal_reach_seconds:max
+            / max by (cluster, namespace, chatsystem) (chat_journal_max_age_seconds) < 0.9
+          and deriv(namespace_chatsystem:chat_journal_reach_seconds:max[12h]) < 0.5
+          and resets(namespace_chatsystem:chat_journal_reach_seconds:max[12h]) > 2
         for: 15m
         labels: {severity: warning}
         annotations:
