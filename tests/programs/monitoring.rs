@@ -150,7 +150,7 @@ fn runbooks_name_only_existing_pages() {
     for page in files("docs/runbooks", "md") {
         let text = read(&page);
         let links = text.split("](").skip(1);
-        for target in links.filter_map(|rest| rest.split(')').next()) {
+        for target in links.filter_map(|rest| rest.split([')', '#']).next()) {
             let exists = page.with_file_name(target).exists();
             assert!(exists, "{page:?}: {target} does not exist");
         }
