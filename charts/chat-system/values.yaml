@@ -19,7 +19,8 @@ numbering:
   # Redis (fast) or MySQL (one write per number, works without Redis). Cannot be changed later.
   mode: Redis
 # Keeps stored commands in RabbitMQ, so that messages come back that the database loses in a failover or a restore. maxAgeSeconds
-# must exceed the time between two backups. maxSize, in Mi or Gi, is disk space on each node of RabbitMQ.
+# must exceed the time between two backups. maxSize, in Mi or Gi, is disk space on each node of RabbitMQ. To change them later,
+# the account of the management API needs the tag policymaker.
 journal: {enabled: true, maxAgeSeconds: 90000, maxSize: 2Gi}
 
 # The servers. The address of each is in a Secret in the release's namespace. `tls.mode` is Verify or Plaintext.
