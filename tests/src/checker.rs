@@ -19,8 +19,10 @@ mod tests;
 use creations::{Changes, Creation, creations};
 pub use final_state::{FinalState, Gap, Resolution, Row, ScopeState};
 pub use history::{Invocation, Operation, OperationResult, Scope};
+pub(crate) use numbers::uncovered;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
+use std::ops::Range;
 
 /// A guarantee of the system, see `docs/guarantees.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -30,7 +32,8 @@ pub enum Guarantee {
     Durable,
     /// At most one row for each idempotency key, and for each request without one.
     Once,
-    /// A number is never given to two messages.
+    /// A number is never given to two messages, and a message is stored under a number that its
+    /// client was given.
     Unique,
     /// If create A was answered before create B was sent, A has the lower number.
     Increasing,
@@ -85,19 +88,30 @@ impl fmt::Display for Anomaly {
     }
 }
 
-/// Expectations that depend on how the system is deployed.
-#[derive(Clone, Copy, Debug)]
+/// Expectations that depend on how the system is deployed, and on its faults. Times are those of
+/// the history, and an empty range means never.
+#[derive(Clone, Debug, Default)]
 pub struct Expectations {
     /// Creates are accepted after their commit, so counts include them immediately. Otherwise a
     /// worker stores them later.
     pub stored_on_accept: bool,
+    /// From the moment the database lost commits until the journal was replayed. A read may miss
+    /// what was accepted or read before.
+    pub database_is_behind: Range<u64>,
+    /// While two Redis primaries may have given numbers. These numbers need not increase.
+    pub two_redis_primaries: Range<u64>,
+}
+
+/// Whether the time from `start` to `end` lies at least partly in `window`.
+fn overlaps(window: &Range<u64>, start: u64, end: u64) -> bool {
+    !window.is_empty() && start < window.end && window.start <= end
 }
 
 /// Returns all anomalies, scope by scope.
 pub fn check(
     history: &[Operation],
     final_state: &FinalState,
-    expectations: Expectations,
+    expectations: &Expectations,
 ) -> Vec<Anomaly> {
     let mut operations: BTreeMap<&Scope, Vec<&Operation>> = BTreeMap::new();
     for op in history {
@@ -116,9 +130,9 @@ pub fn check(
         let final_state = final_state.scopes.get(scope).unwrap_or(&empty);
         let run = ScopeRun::new(scope, operations, final_state);
         rows::check(&run, &scopes_by_content, &mut anomalies);
-        numbers::check(&run, &mut anomalies);
+        numbers::check(&run, expectations, &mut anomalies);
         counts::check(&run, expectations, &mut anomalies);
-        reads::check(&run, &mut anomalies);
+        reads::check(&run, expectations, &mut anomalies);
     }
     anomalies.0
 }

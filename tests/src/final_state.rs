@@ -2,12 +2,14 @@
 
 use crate::checker::{
     FinalState, Gap, Invocation, Operation, OperationResult, Resolution, Row, Scope, ScopeState,
+    uncovered,
 };
 use crate::client::Client;
 use crate::load::{parent_of, path_of, text_field};
 use futures::StreamExt;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 /// How many scopes are read at the same time, and how many numbers of each.
@@ -15,12 +17,19 @@ const SCOPES: usize = 4;
 const CONCURRENCY: usize = 16;
 /// The number of hits that a search counts and returns at most.
 const MAX_HITS: u64 = 1_000;
+/// Of a longer range of missing numbers, this many are read at each end.
+const EDGE: u64 = 256;
 /// Time for the index to catch up after a kill has left it far behind.
 const INDEX_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Reads the final state of every scope in the history. Messages are searched for by their last
-/// words; no such word may be in more than 1,000 messages of a chat.
-pub async fn read_final_state(client: &Client, history: &[Operation]) -> FinalState {
+/// words; no such word may be in more than 1,000 messages of a chat. Of the rows in the lists, one
+/// in `read_one_in` is also read by its number.
+pub async fn read_final_state(
+    client: &Client,
+    history: &[Operation],
+    read_one_in: usize,
+) -> FinalState {
     let mut recorded: BTreeMap<&Scope, RecordedScope> = BTreeMap::new();
     for op in history {
         let scope = recorded.entry(&op.scope).or_default();
@@ -32,8 +41,9 @@ pub async fn read_final_state(client: &Client, history: &[Operation]) -> FinalSt
         let last_word = text_of(op).and_then(|text| text.rsplit(' ').next());
         scope.words.extend(last_word);
     }
+    let deadline = Instant::now() + INDEX_DEADLINE;
     let scopes = recorded.into_iter().map(|(scope, recorded)| async move {
-        let state = read_scope(client, scope, recorded).await;
+        let state = read_scope(client, scope, recorded, read_one_in, deadline).await;
         (scope.clone(), state)
     });
     let scopes = futures::stream::iter(scopes).buffer_unordered(SCOPES);
@@ -56,7 +66,13 @@ fn text_of(op: &Operation) -> Option<&str> {
     }
 }
 
-async fn read_scope(client: &Client, scope: &Scope, recorded: RecordedScope<'_>) -> ScopeState {
+async fn read_scope(
+    client: &Client,
+    scope: &Scope,
+    recorded: RecordedScope<'_>,
+    read_one_in: usize,
+    index_deadline: Instant,
+) -> ScopeState {
     let RecordedScope { accepted, words } = recorded;
     let parent = client.get(&parent_of(scope)).await;
     if parent.status == 410 {
@@ -65,23 +81,39 @@ async fn read_scope(client: &Client, scope: &Scope, recorded: RecordedScope<'_>)
             ..ScopeState::default()
         };
     }
+    // The chat or application is lost. The checker reports what was accepted in it.
+    if matches!(parent.status, 202 | 404) {
+        return ScopeState::default();
+    }
     let parent = parent.expect(200);
     let count = ["messages_count", "chats_count"]
         .into_iter()
         .find_map(|name| parent.body[name].as_u64())
         .expect("a chat has messages_count, and an application has chats_count");
     let rows = read_rows(client, scope).await;
-    let highest = rows.keys().chain(&accepted).max().copied().unwrap_or(0);
-    let numbers: BTreeSet<u64> = (1..=highest)
-        .filter(|number| accepted.contains(number) || !rows.contains_key(number))
-        .collect();
-    let (resolutions, mut gaps) = resolve_numbers(client, scope, numbers).await;
-    let mut search_hits = None;
+    // Only chats have a list of gaps, and can be searched.
+    let (mut gaps, mut search_hits) = (Vec::new(), None);
     if scope.chat.is_some() {
-        // Only chats have a list of gaps. Gaps between the chats of an application are known from
-        // the resolutions.
         gaps = read_gaps(client, scope).await;
-        search_hits = Some(search_until_all_are_found(client, scope, &words, &rows).await);
+        search_hits =
+            Some(search_until_all_are_found(client, scope, &words, &rows, index_deadline).await);
+    }
+    let known = || rows.keys().chain(&accepted).copied();
+    let in_gaps = gaps.iter().map(|gap| gap.from..=gap.to);
+    let covered = known().map(|number| number..=number).chain(in_gaps);
+    let missing = uncovered(covered, known().max().unwrap_or(0));
+    let not_listed = accepted.iter().filter(|number| !rows.contains_key(number));
+    let numbers = not_listed.chain(rows.keys().step_by(read_one_in)).copied();
+    let numbers = numbers.chain(missing.iter().flat_map(edges)).collect();
+    let (mut resolutions, causes) = resolve_numbers(client, scope, numbers).await;
+    for (&number, Row { id, .. }) in &rows {
+        let id = id.clone();
+        resolutions
+            .entry(number)
+            .or_insert(Resolution::Row { number, id });
+    }
+    if scope.chat.is_none() {
+        gaps = gaps_of(&causes, &missing);
     }
     ScopeState {
         rows,
@@ -91,6 +123,32 @@ async fn read_scope(client: &Client, scope: &Scope, recorded: RecordedScope<'_>)
         search_hits,
         deleted: false,
     }
+}
+
+/// The numbers at both ends of the range.
+fn edges(range: &RangeInclusive<u64>) -> impl Iterator<Item = u64> {
+    let (first, last) = (*range.start(), *range.end());
+    let head = first..=last.min(first + EDGE - 1);
+    head.chain(first.max(last.saturating_sub(EDGE - 1))..=last)
+}
+
+/// A gap for each number with a cause. Between the edges of a long range of missing numbers, there
+/// is a gap if the numbers on both sides have a cause.
+fn gaps_of(causes: &BTreeMap<u64, String>, missing: &[RangeInclusive<u64>]) -> Vec<Gap> {
+    let gap = |from, to, cause: &String| Gap {
+        from,
+        to,
+        cause: cause.clone(),
+    };
+    let between_edges = missing.iter().filter_map(|range| {
+        let (from, to) = (range.start() + EDGE, range.end().checked_sub(EDGE)?);
+        let cause = causes.get(&(from - 1)).and(causes.get(&(to + 1)))?;
+        (from <= to).then(|| gap(from, to, cause))
+    });
+    let read = causes
+        .iter()
+        .map(|(number, cause)| gap(*number, *number, cause));
+    read.chain(between_edges).collect()
 }
 
 async fn read_rows(client: &Client, scope: &Scope) -> BTreeMap<u64, Row> {
@@ -111,12 +169,12 @@ async fn read_rows(client: &Client, scope: &Scope) -> BTreeMap<u64, Row> {
         .collect()
 }
 
-/// Reads each number. Returns the resolutions, and a gap for each response that contains a cause.
+/// Reads each number. Returns the resolutions, and the cause of each number that has one.
 async fn resolve_numbers(
     client: &Client,
     scope: &Scope,
     numbers: BTreeSet<u64>,
-) -> (BTreeMap<u64, Resolution>, Vec<Gap>) {
+) -> (BTreeMap<u64, Resolution>, BTreeMap<u64, String>) {
     let resolve = |number| async move {
         let response = client.get(&path_of(scope, Some(number))).await;
         let cause = response.body["cause"].as_str().map(str::to_owned);
@@ -136,16 +194,12 @@ async fn resolve_numbers(
     let mut resolved = futures::stream::iter(numbers)
         .map(resolve)
         .buffered(CONCURRENCY);
-    let (mut resolutions, mut gaps) = (BTreeMap::new(), Vec::new());
+    let (mut resolutions, mut causes) = (BTreeMap::new(), BTreeMap::new());
     while let Some((number, resolution, cause)) = resolved.next().await {
         resolutions.insert(number, resolution);
-        gaps.extend(cause.map(|cause| Gap {
-            from: number,
-            to: number,
-            cause,
-        }));
+        causes.extend(cause.map(|cause| (number, cause)));
     }
-    (resolutions, gaps)
+    (resolutions, causes)
 }
 
 async fn read_gaps(client: &Client, scope: &Scope) -> Vec<Gap> {
@@ -159,13 +213,14 @@ async fn read_gaps(client: &Client, scope: &Scope) -> Vec<Gap> {
     gaps.iter().map(gap).collect()
 }
 
-/// Searches until every row is found or `INDEX_DEADLINE` has passed, because after a start the
+/// Searches until every row is found or the deadline has passed, because after a start the
 /// index is repaired in the background. The checker reports rows that are still not found.
 async fn search_until_all_are_found(
     client: &Client,
     scope: &Scope,
     words: &BTreeSet<&str>,
     rows: &BTreeMap<u64, Row>,
+    deadline: Instant,
 ) -> BTreeSet<u64> {
     // The words of the writers differ only in the number at their end. A search without it finds
     // the messages of all.
@@ -177,7 +232,6 @@ async fn search_until_all_are_found(
     } else {
         words.clone()
     };
-    let deadline = Instant::now() + INDEX_DEADLINE;
     loop {
         let found = search_for_words(client, scope, &words, rows).await;
         if rows.keys().all(|number| found.contains(number)) || Instant::now() > deadline {

@@ -121,15 +121,16 @@ impl Writers {
 /// Checks the history against the final state of the system, and returns that state. Panics if
 /// there are anomalies.
 pub async fn judge(client: &Client, history: &[Operation], seed: Seed) -> FinalState {
-    let final_state = read_final_state(client, history).await;
+    let final_state = read_final_state(client, history, 1).await;
     let expectations = Expectations {
         stored_on_accept: client.stores_on_accept(),
+        ..Expectations::default()
     };
     let internal_error = history
         .iter()
         .find(|op| op.result == OperationResult::Fail { status: 500 });
     assert_eq!(internal_error, None, "{seed:?}: a request returned 500");
-    let anomalies = check(history, &final_state, expectations);
+    let anomalies = check(history, &final_state, &expectations);
     let shown: Vec<String> = anomalies.iter().take(50).map(ToString::to_string).collect();
     assert!(
         anomalies.is_empty(),

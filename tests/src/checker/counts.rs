@@ -3,7 +3,7 @@
 
 use super::{Anomalies, Expectations, Guarantee, Invocation, OperationResult, ScopeRun};
 
-pub(super) fn check(run: &ScopeRun, expectations: Expectations, anomalies: &mut Anomalies) {
+pub(super) fn check(run: &ScopeRun, expectations: &Expectations, anomalies: &mut Anomalies) {
     let (count, rows) = (run.final_state.count, run.final_state.rows.len() as u64);
     if count != rows {
         anomalies.add(
@@ -36,7 +36,7 @@ struct Bounds {
 }
 
 impl Bounds {
-    fn of(run: &ScopeRun, expectations: Expectations) -> Self {
+    fn of(run: &ScopeRun, expectations: &Expectations) -> Self {
         let certain = |times: Vec<u64>| {
             if expectations.stored_on_accept {
                 times

@@ -16,8 +16,8 @@ pub struct ScopeState {
     /// `messages_count` or `chats_count`.
     pub count: u64,
     pub gaps: Vec<Gap>,
-    /// The result of a GET of every accepted number, and of every number below the highest that is
-    /// missing in the list.
+    /// What every accepted number leads to, and the result of a GET of numbers below the highest
+    /// that are neither in the list nor in a gap.
     pub resolutions: BTreeMap<u64, Resolution>,
     /// The numbers of all hits when searching for the words of the rows. `None`: the scope cannot
     /// be searched, because it contains chats or was deleted.

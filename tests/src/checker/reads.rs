@@ -1,15 +1,23 @@
 //! Checks reads during the run: an accepted number can be read immediately, and revisions never
-//! decrease.
+//! decrease. Both do not hold while the database is behind.
 
-use super::{Anomalies, Creation, Guarantee, Invocation, Operation, OperationResult, ScopeRun};
+use super::{
+    Anomalies, Creation, Expectations, Guarantee, Invocation, Operation, OperationResult, ScopeRun,
+    overlaps,
+};
 use std::collections::HashMap;
 
-pub(super) fn check(run: &ScopeRun, anomalies: &mut Anomalies) {
-    check_accepted_numbers(run, anomalies);
-    check_revisions(run, anomalies);
+pub(super) fn check(run: &ScopeRun, expectations: &Expectations, anomalies: &mut Anomalies) {
+    check_accepted_numbers(run, expectations, anomalies);
+    check_revisions(run, expectations, anomalies);
 }
 
-fn check_accepted_numbers(run: &ScopeRun, anomalies: &mut Anomalies) {
+fn may_be_stale(read: &Operation, expectations: &Expectations) -> bool {
+    let window = &expectations.database_is_behind;
+    overlaps(window, read.invoked_at, read.completed_at)
+}
+
+fn check_accepted_numbers(run: &ScopeRun, expectations: &Expectations, anomalies: &mut Anomalies) {
     let mut accepted_at: HashMap<u64, u64> = HashMap::new();
     for accepted in run.creations.iter().flat_map(Creation::accepted) {
         let at = accepted_at.entry(accepted.number).or_insert(accepted.at);
@@ -24,6 +32,7 @@ fn check_accepted_numbers(run: &ScopeRun, anomalies: &mut Anomalies) {
         }
         let id = run.ids[&number];
         match &op.result {
+            OperationResult::Fail { status: 404 } if may_be_stale(op, expectations) => {}
             OperationResult::Fail { status: 404 } if !run.final_state.deleted => {
                 anomalies.add(
                     run,
@@ -51,7 +60,7 @@ fn check_accepted_numbers(run: &ScopeRun, anomalies: &mut Anomalies) {
 }
 
 /// Compares only the reads of the same client with each other.
-fn check_revisions(run: &ScopeRun, anomalies: &mut Anomalies) {
+fn check_revisions(run: &ScopeRun, expectations: &Expectations, anomalies: &mut Anomalies) {
     let mut reads: Vec<(&Operation, u64)> = reads(run).collect();
     reads.sort_by_key(|(op, _)| op.invoked_at);
     let mut seen: HashMap<(u32, &str), (u64, u64)> = HashMap::new();
@@ -62,7 +71,7 @@ fn check_revisions(run: &ScopeRun, anomalies: &mut Anomalies) {
         let (newest, at) = seen
             .entry((op.client, id))
             .or_insert((*rev, op.completed_at));
-        if *rev < *newest && *at < op.invoked_at {
+        if *rev < *newest && *at < op.invoked_at && !may_be_stale(op, expectations) {
             let description = format!(
                 "client {} read rev {rev} of number {number} after rev {newest}",
                 op.client

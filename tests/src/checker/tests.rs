@@ -4,6 +4,8 @@ use super::*;
 
 const EXPECTATIONS: Expectations = Expectations {
     stored_on_accept: true,
+    database_is_behind: 0..0,
+    two_redis_primaries: 0..0,
 };
 
 fn scope() -> Scope {
@@ -156,12 +158,19 @@ impl ScopeState {
 
 /// The guarantees that the changed history or final state violates.
 fn violated(change: impl FnOnce(&mut Vec<Operation>, &mut ScopeState)) -> BTreeSet<Guarantee> {
+    violated_with(&EXPECTATIONS, change)
+}
+
+fn violated_with(
+    expectations: &Expectations,
+    change: impl FnOnce(&mut Vec<Operation>, &mut ScopeState),
+) -> BTreeSet<Guarantee> {
     let (mut history, mut state) = (history(), final_state());
     change(&mut history, &mut state);
     let final_state = FinalState {
         scopes: BTreeMap::from([(scope(), state)]),
     };
-    let anomalies = check(&history, &final_state, EXPECTATIONS);
+    let anomalies = check(&history, &final_state, expectations);
     anomalies.iter().map(|anomaly| anomaly.guarantee).collect()
 }
 
@@ -399,10 +408,77 @@ fn an_anomaly_names_the_guarantee_the_scope_and_the_problem() {
             },
         )]),
     };
-    let anomalies = check(&history(), &final_state, EXPECTATIONS);
+    let anomalies = check(&history(), &final_state, &EXPECTATIONS);
     let text: Vec<String> = anomalies.iter().map(ToString::to_string).collect();
     assert_eq!(
         text,
         ["I6 exact count, chat 1 of A: the count is 6 and there are 5 rows"]
     );
+}
+
+#[test]
+fn a_read_may_be_stale_only_while_the_database_is_behind() {
+    let expectations = Expectations {
+        database_is_behind: 200..300,
+        ..EXPECTATIONS
+    };
+    for result in [read(4, "d", 0), OperationResult::Fail { status: 404 }] {
+        for (at, is_allowed) in [(190, false), (198, true), (299, true), (300, false)] {
+            let stale = op(at, Invocation::Read { number: 4 }, result.clone());
+            let violated = violated_with(&expectations, |history, _| history.push(stale));
+            assert_eq!(violated.is_empty(), is_allowed, "{result:?} at {at}");
+        }
+    }
+}
+
+#[test]
+fn a_message_must_come_back_after_the_database_was_behind() {
+    let expectations = Expectations {
+        database_is_behind: 0..300,
+        ..EXPECTATIONS
+    };
+    let violated = violated_with(&expectations, |_, state| {
+        state.remove_row(8, Resolution::NotFound);
+    });
+    assert_eq!(violated, BTreeSet::from([Guarantee::Durable]));
+}
+
+#[test]
+fn numbers_may_fall_only_around_two_redis_primaries() {
+    for (two_redis_primaries, is_allowed) in [(200..206, true), (210..216, true), (220..230, false)]
+    {
+        let expectations = Expectations {
+            two_redis_primaries,
+            ..EXPECTATIONS
+        };
+        let violated = violated_with(&expectations, |history, state| {
+            for (at, number, name) in [(200, 10, "ten"), (210, 9, "nine")] {
+                history.push(op(at, create(name), ok(number, name, 0)));
+                state.add_row(number, name, name);
+            }
+        });
+        assert_eq!(violated.is_empty(), is_allowed, "{expectations:?}");
+    }
+}
+
+#[test]
+fn a_message_under_a_number_that_its_client_never_got_is_an_anomaly() {
+    assert_anomaly(Guarantee::Unique, |_, state| {
+        state.remove_row(8, resolves_to(9, "h"));
+        state.add_row(9, "h", "eight");
+    });
+}
+
+#[test]
+fn a_jump_of_the_numbers_needs_a_gap_of_its_whole_length() {
+    const NEXT: u64 = 1_000_000_000_000;
+    for (to, is_explained) in [(NEXT - 1, true), (NEXT - 2, false)] {
+        let violated = violated(|history, state| {
+            history.push(op(200, create("next"), ok(NEXT, "n", 0)));
+            state.add_row(NEXT, "n", "next");
+            let cause = "block_lost".into();
+            state.gaps.push(Gap { from: 9, to, cause });
+        });
+        assert_eq!(violated.is_empty(), is_explained, "{violated:?}");
+    }
 }
