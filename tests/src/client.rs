@@ -37,6 +37,7 @@ pub struct Client {
     requests: Arc<AtomicUsize>,
     key: Option<String>,
     contract: Arc<Contract>,
+    checks_only_errors: bool,
 }
 
 impl Client {
@@ -51,6 +52,7 @@ impl Client {
             requests: Arc::default(),
             key: addresses.admin_key.clone(),
             contract: Arc::new(Contract::new(&document)),
+            checks_only_errors: false,
         }
     }
 
@@ -68,6 +70,7 @@ impl Client {
             requests: Arc::default(),
             key: None,
             contract,
+            checks_only_errors: false,
         }
     }
 
@@ -89,6 +92,15 @@ impl Client {
     pub fn without_key(&self) -> Self {
         Self {
             key: None,
+            ..self.clone()
+        }
+    }
+
+    /// A client that checks only errors against the contract. Checking a million successful
+    /// responses would take the processors from the system under test.
+    pub fn checking_only_errors(&self) -> Self {
+        Self {
+            checks_only_errors: true,
             ..self.clone()
         }
     }
@@ -144,6 +156,7 @@ impl Client {
         let api = &self.addresses.apis[number % self.addresses.apis.len()];
         let call = Call {
             contract: self.contract.clone(),
+            checks_only_errors: self.checks_only_errors,
             router: self.router.clone(),
             request: self.http.request(method.clone(), format!("{api}{path}")),
             method,

@@ -16,23 +16,34 @@ const PAUSE_FACTOR: u32 = 9;
 #[track_caller]
 pub fn eventually<T: Debug, F: Future<Output = T>>(
     timeout: Duration,
-    mut poll: impl FnMut() -> F,
+    poll: impl FnMut() -> F,
     condition: impl Fn(&T) -> bool,
 ) -> impl Future<Output = T> {
     let caller = std::panic::Location::caller();
     async move {
-        let deadline = Instant::now() + timeout;
-        loop {
-            let start = Instant::now();
-            let value = poll().await;
-            if condition(&value) {
-                return value;
-            }
-            assert!(
-                Instant::now() < deadline,
-                "{caller}: not within {timeout:?}, the last value was {value:?}"
-            );
-            sleep((start.elapsed() * PAUSE_FACTOR).clamp(PAUSE.0, PAUSE.1)).await;
+        match poll_until(timeout, poll, condition).await {
+            Ok(value) => value,
+            Err(value) => panic!("{caller}: not within {timeout:?}, the last value was {value:?}"),
         }
+    }
+}
+
+/// Like `eventually`, but after `timeout` it returns the last value as an error.
+pub async fn poll_until<T, F: Future<Output = T>>(
+    timeout: Duration,
+    mut poll: impl FnMut() -> F,
+    condition: impl Fn(&T) -> bool,
+) -> Result<T, T> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        let start = Instant::now();
+        let value = poll().await;
+        if condition(&value) {
+            return Ok(value);
+        }
+        if Instant::now() >= deadline {
+            return Err(value);
+        }
+        sleep((start.elapsed() * PAUSE_FACTOR).clamp(PAUSE.0, PAUSE.1)).await;
     }
 }

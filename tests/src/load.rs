@@ -5,6 +5,7 @@
 
 use crate::checker::{Invocation, Operation, OperationResult, Scope};
 use crate::client::{Call, Client};
+use crate::eventually::eventually;
 use crate::response::Response;
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -28,6 +29,8 @@ pub struct Load {
     hang_ups: f64,
     /// How long each client waits between two requests.
     pause: Duration,
+    /// The fraction of requests that create a chat.
+    new_chats: f64,
     alone: bool,
     ended: AtomicBool,
     accepted: AtomicU64,
@@ -43,6 +46,7 @@ impl Load {
             target,
             hang_ups: 0.0,
             pause: Duration::ZERO,
+            new_chats: 0.02,
             alone: false,
             ended: AtomicBool::new(false),
             accepted: AtomicU64::new(0),
@@ -61,6 +65,11 @@ impl Load {
     /// time.
     pub fn with_pause(self, pause: Duration) -> Self {
         Self { pause, ..self }
+    }
+
+    /// This fraction of the requests creates a chat. Each chat takes several requests to check.
+    pub fn with_new_chats(self, new_chats: f64) -> Self {
+        Self { new_chats, ..self }
     }
 
     /// No other test has writers meanwhile. This is for tests in which no request may time out.
@@ -103,35 +112,55 @@ impl Load {
     pub async fn prepare(&mut self, client: &Client, applications: usize, chats_each: usize) {
         for application in 0..applications {
             let name = json!({ "name": format!("application {application}") });
-            let created = client.post("/api/v1/applications", name).await.expect(201);
-            let app = created.body["token"].as_str().expect("a token is text");
+            let create = || client.post("/api/v1/applications", name.clone());
+            let created =
+                eventually(PREPARE_TIMEOUT, create, |created| created.status == 201).await;
+            let scope = Scope {
+                app: created.string("token").to_owned(),
+                chat: None,
+            };
             for chat in 0..chats_each {
-                let scope = Scope {
-                    app: app.to_owned(),
-                    chat: None,
-                };
                 let content = format!("chat{chat} of application{application}");
-                let path = path_of(&scope, None);
-                let invocation = Invocation::Create { key: None, content };
-                let invoked_at = self.now();
-                let request = client
-                    .call(Method::POST, &path)
-                    .json(body_of(&scope, &invocation));
-                let result = result_of(&invocation, &request.send().await);
-                let OperationResult::Ok { number, .. } = result else {
-                    panic!("the chat was not accepted: {result:?}");
-                };
-                self.record(u32::MAX, &scope, invocation, invoked_at, result, None);
-                self.chats.push(Scope {
-                    chat: Some(number),
-                    ..scope
-                });
+                let create = || self.create_chat(client, &scope, &content);
+                let chat = eventually(PREPARE_TIMEOUT, create, Result::is_ok)
+                    .await
+                    .ok();
+                let app = scope.app.clone();
+                self.chats.push(Scope { app, chat });
             }
         }
     }
 
+    /// Records one attempt to create a chat. Returns its number, or the response that refused it.
+    async fn create_chat(&self, client: &Client, scope: &Scope, name: &str) -> Result<u64, String> {
+        let invocation = Invocation::Create {
+            key: Some(name.to_owned()),
+            content: name.to_owned(),
+        };
+        let invoked_at = self.now();
+        let response = request(client, scope, None, &invocation).send().await;
+        let result = result_of(&invocation, &response);
+        self.record(
+            u32::MAX,
+            scope,
+            invocation,
+            invoked_at,
+            result.clone(),
+            None,
+        );
+        match result {
+            OperationResult::Ok { number, .. } => Ok(number),
+            _ => Err(response.text),
+        }
+    }
+
     fn now(&self) -> u64 {
-        u64::try_from(self.start.elapsed().as_nanos()).expect("the run is shorter than 500 years")
+        self.time_of(Instant::now())
+    }
+
+    /// This moment as a time of the history.
+    pub fn time_of(&self, moment: Instant) -> u64 {
+        u64::try_from((moment - self.start).as_nanos()).expect("the run is shorter than 500 years")
     }
 
     fn record(
@@ -162,11 +191,13 @@ impl Load {
     }
 }
 
+/// Time for a system to accept what `prepare` creates, shortly after a fault.
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client that cannot connect waits for `current_client` to change.
 const DOWN_NOTICE_TIMEOUT: Duration = Duration::from_millis(50);
 const NO_PANIC: &str = "nothing panics while holding this lock";
 
-/// How long a client waits before it retries a refused request.
+/// How long a client waits at least before it retries a refused request.
 const BUSY_PAUSE: Duration = Duration::from_millis(50);
 /// The `reason` of an operation that the client aborted.
 pub const HUNG_UP: &str = "the client hung up";
@@ -205,8 +236,8 @@ impl Writer {
     pub async fn run(mut self) {
         while !self.load.is_over() {
             match self.rng.random_range(0..100) {
-                0..70 => self.create_message().await,
-                70..72 => self.create_chat().await,
+                _ if self.rng.random_bool(self.load.new_chats) => self.create_chat().await,
+                0..72 => self.create_message().await,
                 72..80 => self.edit().await,
                 80..84 => self.delete().await,
                 84..95 => self.read().await,
@@ -389,7 +420,7 @@ impl Writer {
             reason,
         );
         if matches!(result, OperationResult::Fail { status: 409 | 503 }) {
-            tokio::time::sleep(BUSY_PAUSE).await;
+            tokio::time::sleep(BUSY_PAUSE.max(self.load.pause)).await;
         }
         Some(result)
     }

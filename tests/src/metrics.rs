@@ -35,6 +35,11 @@ impl Metrics {
         values.sum()
     }
 
+    /// The highest value of all processes and labels. `None` if no process has the metric.
+    pub fn max(&self, name: &str) -> Option<f64> {
+        self.series(name).reduce(f64::max)
+    }
+
     fn series(&self, name: &str) -> impl Iterator<Item = f64> {
         self.samples
             .iter()
@@ -102,6 +107,13 @@ pub fn wait_for_empty_queues(client: &Client, timeout: Duration) -> impl Future<
 /// dead letters, or if a count was wrong.
 #[track_caller]
 pub fn wait_until_idle(client: &Client, timeout: Duration) -> impl Future<Output = ()> {
+    let problems = problems_when_idle(client, timeout);
+    async { assert_eq!(problems.await, Vec::<String>::new()) }
+}
+
+/// Like `wait_until_idle`, but describes dead letters and wrong counts instead of panicking.
+#[track_caller]
+pub fn problems_when_idle(client: &Client, timeout: Duration) -> impl Future<Output = Vec<String>> {
     // The statistics of the queues are up to `LAG` old, and not all of the same time. Therefore
     // they must show no work for that long.
     let lag = if client.stores_on_accept() {
@@ -125,13 +137,12 @@ pub fn wait_until_idle(client: &Client, timeout: Duration) -> impl Future<Output
     );
     async {
         let PendingWork { metrics, depths } = idle.await;
-        assert_eq!(
-            metrics.sum("chat_commands_failed_total"),
-            0.0,
-            "{metrics:?}"
-        );
-        assert_eq!(metrics.sum("chat_count_drift_total"), 0.0, "{metrics:?}");
+        let counters = ["chat_commands_failed_total", "chat_count_drift_total"];
+        let counted = counters.into_iter().filter(|name| metrics.sum(name) != 0.0);
+        let counted = counted.map(|name| format!("{name} is {}", metrics.sum(name)));
         let dead = depths.and_then(|depths| depths.get(DEAD).copied());
-        assert_eq!(dead.unwrap_or(0), 0, "there are dead letters in {DEAD}");
+        let dead = dead.filter(|dead| *dead > 0);
+        let dead = dead.map(|dead| format!("there are {dead} dead letters in {DEAD}"));
+        counted.chain(dead).collect()
     }
 }

@@ -5,15 +5,21 @@
 use super::skip::require_success;
 use crate::servers;
 use crate::skip::OFFLINE;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use tempfile::TempDir;
+
+/// The group id of the next server. No account has these.
+static NEXT_GROUP: AtomicU32 = AtomicU32::new(61_000);
 
 /// Killed when dropped, and when the thread that started it ends.
 pub struct PrivateServer {
     service: &'static str,
     arguments: Vec<String>,
     dir: TempDir,
+    group: u32,
     process: Option<Child>,
 }
 
@@ -53,6 +59,7 @@ impl PrivateServer {
             service,
             arguments: arguments.iter().map(|&word| word.to_owned()).collect(),
             dir: tempfile::tempdir().expect("a directory"),
+            group: NEXT_GROUP.fetch_add(1, Ordering::Relaxed),
             process: None,
         };
         server.start_again().await;
@@ -66,6 +73,7 @@ impl PrivateServer {
             .arg(self.dir.path())
             .args(&self.arguments)
             .env("END_WITH_PARENT", "1")
+            .gid(self.group)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .spawn()
@@ -102,6 +110,11 @@ impl PrivateServer {
         let mut process = self.process.take().expect("the server runs");
         process.kill().expect("a child can be killed");
         process.wait().expect("a child can be waited for");
+    }
+
+    /// The group id of the server's processes, by which a firewall can recognize their packets.
+    pub fn group(&self) -> u32 {
+        self.group
     }
 
     /// Suspends the server until `resume`: it accepts connections, but does not answer.

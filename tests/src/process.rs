@@ -1,7 +1,8 @@
 //! Runs a program of this project as a child process: finds, starts, stops, pauses or kills it.
 //!
 //! The programs must be in the directory of the test or program that starts them
-//! (`target/<profile>`), or above it. `make programs` builds them.
+//! (`target/<profile>`), or above it. `make programs` builds them. `E2E_PROGRAMS` names another
+//! directory, for example that of release builds.
 
 use crate::eventually::eventually;
 use serde_json::Value;
@@ -175,7 +176,14 @@ pub async fn run(mut command: Command) -> CommandOutput {
 }
 
 /// The path of a program that was built before.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "only tests call this, and this variable is no setting"
+)]
 pub fn built(program: &str) -> PathBuf {
+    if let Some(dir) = std::env::var_os("E2E_PROGRAMS") {
+        return Path::new(&dir).join(program);
+    }
     let current = std::env::current_exe().expect("the path of the current program is known");
     // target/<profile>/deps/<test>, target/<profile>/<program>
     let mut directories = current.ancestors().skip(1).take(2);

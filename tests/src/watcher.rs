@@ -3,13 +3,13 @@
 //! equals what the API returns in the end.
 
 use crate::client::Client;
-use crate::eventually::eventually;
+use crate::eventually::poll_until;
 use crate::load::CurrentClient;
 use reqwest::{Method, Response};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -31,6 +31,14 @@ pub struct Watcher {
     task: JoinHandle<()>,
 }
 
+/// What went wrong for a watcher.
+pub struct Findings {
+    /// Missing or repeated events, and differences between the copy and what the API returns.
+    pub faults: Vec<String>,
+    /// The times of resets although few events were missed.
+    pub early_resets: Vec<Instant>,
+}
+
 /// What the client knows.
 #[derive(Debug)]
 struct LocalCopy {
@@ -40,8 +48,8 @@ struct LocalCopy {
     objects: BTreeMap<String, Value>,
     /// After a reset, the lists must be read before further events.
     needs_lists: bool,
-    /// Resets although few events were missed.
-    early_resets: u64,
+    /// The times of resets although few events were missed.
+    early_resets: Vec<Instant>,
     events: u64,
     faults: Vec<String>,
 }
@@ -62,6 +70,20 @@ impl Watcher {
     /// Waits until the copy equals what the API returns. Panics if it does not, or if an event was
     /// missing or repeated.
     pub async fn finish(self, client: &Client) {
+        let Findings {
+            faults,
+            early_resets,
+        } = self.findings(client, TIMEOUT).await;
+        assert!(faults.is_empty(), "{faults:#?}");
+        // A killed MySQL may lose a commit that readers have seen already. A single process loses
+        // none.
+        if client.stores_on_accept() {
+            assert_eq!(early_resets.len(), 0, "the log still has what follows");
+        }
+    }
+
+    /// Waits at most this long until the copy equals what the API returns, and stops following.
+    pub async fn findings(self, client: &Client, timeout: Duration) -> Findings {
         let differences = async || {
             let Some(current) = read_lists(client, &self.application).await else {
                 return vec!["the lists cannot be read".to_owned()];
@@ -69,15 +91,17 @@ impl Watcher {
             let copy = self.copy.lock().expect(NO_PANIC);
             copy.differences(&current)
         };
-        eventually(TIMEOUT, differences, Vec::is_empty).await;
+        let (Ok(mut faults) | Err(mut faults)) =
+            poll_until(timeout, differences, Vec::is_empty).await;
         self.task.abort();
         let copy = self.copy.lock().expect(NO_PANIC);
-        assert!(copy.faults.is_empty(), "{:#?}", copy.faults);
-        assert!(copy.events > 0, "the watcher was told nothing");
-        // A killed MySQL may lose a commit that readers have seen already. A single process loses
-        // none.
-        if client.stores_on_accept() {
-            assert_eq!(copy.early_resets, 0, "the log still has what follows");
+        faults.extend(copy.faults.iter().cloned());
+        if copy.events == 0 {
+            faults.push("the watcher was told nothing".to_owned());
+        }
+        Findings {
+            faults,
+            early_resets: copy.early_resets.clone(),
         }
     }
 }
@@ -140,7 +164,7 @@ impl LocalCopy {
             last: START.to_owned(),
             objects: BTreeMap::new(),
             needs_lists: false,
-            early_resets: 0,
+            early_resets: Vec::new(),
             events: 0,
             faults: Vec::new(),
         }
@@ -153,7 +177,9 @@ impl LocalCopy {
             .map(|name| field(name).unwrap_or_else(|| panic!("no {name:?} in {block:?}")));
         if name == "reset" {
             let missed = position(id).saturating_sub(position(&self.last));
-            self.early_resets += u64::from(missed <= MAX_BEHIND);
+            if missed <= MAX_BEHIND {
+                self.early_resets.push(Instant::now());
+            }
             self.last = id.to_owned();
             self.needs_lists = true;
             return;
@@ -303,7 +329,10 @@ mod tests {
         for (position, early_resets) in [(10_000, 1), (10_001, 0)] {
             let mut copy = LocalCopy::new();
             copy.apply(&block(position, "reset", &json!({})));
-            assert_eq!((copy.early_resets, copy.needs_lists), (early_resets, true));
+            assert_eq!(
+                (copy.early_resets.len(), copy.needs_lists),
+                (early_resets, true)
+            );
         }
     }
 

@@ -13,6 +13,7 @@ use tower::ServiceExt;
 
 pub struct Call {
     pub(super) contract: Arc<Contract>,
+    pub(super) checks_only_errors: bool,
     /// Answers the request without a connection. `None`: the request goes to its URL.
     pub(super) router: Option<Router>,
     pub(super) method: Method,
@@ -74,6 +75,9 @@ impl Call {
             Some(router) => ask_router(router, &path, self.request.build()?).await,
             None => ask_server(self.request).await?,
         };
+        if self.checks_only_errors && response.status < 400 {
+            return Ok(response);
+        }
         let faults = self.contract.faults(&method, &path, &response);
         assert!(
             faults.is_empty(),
