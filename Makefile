@@ -8,7 +8,7 @@ SHELL := bash
 PROFILE ?= release
 # Images are built with the profile dist, which has link-time optimization, unless the caller sets PROFILE.
 IMAGE_PROFILE := $(if $(filter file,$(origin PROFILE)),dist,$(PROFILE))
-# The duration of `make soak`, without the checks at the end.
+# The duration of `make soak`, without the checks at the end, and of `make faults`, with them.
 MINUTES ?= 2
 # chat-api and chat-worker are only built with the features `cluster`, and only export traces with the features `otlp`.
 CLUSTER := api/cluster,worker/cluster,api/otlp,worker/otlp
@@ -28,7 +28,7 @@ CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY_ROOT := $(HOME)/.cache/chatsystem/cargo-deny-$(CARGO_DENY_VERSION)
 CARGO_DENY := $(CARGO_DENY_ROOT)/bin/cargo-deny
 
-.PHONY: help run run-stack programs test test-as-root test-long test-control-plane soak check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
+.PHONY: help run run-stack programs test test-as-root test-long test-control-plane soak faults check bench bench-stack bench-operator demo stack-up stack-down images cluster-up cluster-down kind-demo e2e e2e-long charts monitoring generated fmt lint no-drivers licences
 
 help: ## list the targets
 	@echo "ChatSystem: make run, then follow what it prints."
@@ -57,6 +57,7 @@ test-as-root: ## run all tests with sudo, skipping nothing: installs Debian pack
 test-long: programs ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
 	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test programs -- campaigns
 	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test ports -- campaigns
+	$(MAKE) faults PROFILE=dev CLIENTS=16 MINUTES=15 SEED=$$((16#$$(git rev-parse --short=8 HEAD)))
 	MUTATIONS=1000 KILL_EVERY=1 tests/scripts/offline/control-plane $(TEST) --test control_plane -- mutate kill
 
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops
@@ -79,6 +80,20 @@ generated: ## regenerate crds/, the expected children of the samples, and the fi
 
 soak: programs ## load and random kills on a cluster for MINUTES=2, then check that no guarantee was broken
 	SOAK_MINUTES=$(MINUTES) STEPS=soak tests/scripts/stack with tests/scripts/resumable soak $(TEST) --test programs -- soak
+
+# See docs/faults.md, also for ONLY and ROUND.
+faults: SEED ?= 1
+faults: CLIENTS ?= 160
+faults: JOURNAL ?= on
+faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under load for MINUTES=2, resuming where it was interrupted; prints what was lost
+	$(if $(filter dev,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p api -p worker --features $(CLUSTER))
+	tests/scripts/offline/is-possible
+	tests/scripts/offline/install-missing nft:nftables ip:iproute2
+	tests/scripts/offline/fetch trixie sid elasticsearch > /dev/null
+	target=$$(realpath -m $${CARGO_TARGET_DIR:-target}); \
+	E2E_PROGRAMS=$$target/$(subst dev,debug,$(PROFILE)) FAULTS_DIR=$$target/faults/$(PROFILE) FAULTS_MINUTES=$(MINUTES) \
+		FAULTS_SEED=$(SEED) FAULTS_CLIENTS=$(CLIENTS) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
+		RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/scripts/lint $(TEST) --test faults -- --ignored --nocapture --exact campaign
 
 check: fmt lint no-drivers ## format, lints, and what the programs may link
 
