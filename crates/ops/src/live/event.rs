@@ -134,18 +134,18 @@ pub(super) async fn read(
     let last = logged.last().map_or(id, |logged| logged.id);
     let written = logged.first().map(|logged| logged.noted_at);
     let events = read_objects(log, app, logged).await?;
-    Ok(Some((Events { events, last }, written)))
+    Ok(events.map(|events| (Events { events, last }, written)))
 }
 
-/// The events of these changes.
+/// The events of these changes. `None`: the database has lost them since they were read.
 pub(super) async fn read_objects(
     log: &dyn ChangeLog,
     app: AppId,
     logged: Vec<LoggedChange>,
-) -> Result<Vec<Event>> {
-    if logged.is_empty() {
-        return Ok(Vec::new());
-    }
+) -> Result<Option<Vec<Event>>> {
+    let Some(last) = logged.last().map(|logged| logged.id) else {
+        return Ok(Some(Vec::new()));
+    };
     let changes: Vec<Change> = logged.iter().map(|logged| logged.change.clone()).collect();
     let objects = log.changed_objects(app, &changes).await?;
     let objects: HashMap<(Number, Option<Number>), Arc<EventObject>> = objects
@@ -166,5 +166,9 @@ pub(super) async fn read_objects(
         };
         Some(Event::new(logged.id, kind, object))
     });
-    Ok(events.collect())
+    let events: Vec<Event> = events.collect();
+    if events.len() < changes.len() && log.changes_after(app, last, 1).await?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(events))
 }

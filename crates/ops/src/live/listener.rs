@@ -183,8 +183,7 @@ impl Listener {
             last = logged[READ_LIMIT - 1].id;
         }
         let events = read_objects(&*hub.log, app, logged).await?;
-        let events = events.into_iter();
-        Ok(Some(Events::fitting(events, last, MAX_READER_BYTES)))
+        Ok(events.map(|events| Events::fitting(events.into_iter(), last, MAX_READER_BYTES)))
     }
 }
 

@@ -61,6 +61,8 @@ struct MemoryLog {
     marks: Mutex<Option<Vec<u32>>>,
     reads: AtomicUsize,
     is_closed: AtomicBool,
+    /// Before objects are read the next time, the log loses all changes but this many.
+    goes_back_to: Mutex<Option<usize>>,
 }
 
 impl MemoryLog {
@@ -117,7 +119,12 @@ impl ChangeLog for MemoryLog {
     }
 
     async fn changed_objects(&self, _: AppId, changes: &[Change]) -> Result<Vec<ChangedObject>> {
+        if let Some(length) = self.goes_back_to.lock().unwrap().take() {
+            self.change(|marks| marks.truncate(length));
+        }
+        let stored = self.ids().len() as u64;
         let numbers = changes.iter().filter_map(|change| change.message);
+        let numbers = numbers.filter(|number| number.get() <= stored);
         Ok(numbers.map(|n| message(n.get(), "text")).collect())
     }
 }
@@ -330,6 +337,17 @@ async fn after_a_restore_every_reader_starts_again() {
         fixture.write(1, 2);
         read(&mut listener, last + 1..=last + 1).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_that_are_lost_while_they_are_read_are_not_skipped_silently() {
+    let fixture = Fixture::new();
+    fixture.write(10, 1);
+    let mut listener = fixture.listen(None).await;
+    *fixture.log.goes_back_to.lock().unwrap() = Some(11);
+    fixture.write(3, 1);
+    expect_reset(&mut listener).await;
+    assert_eq!(listener.last(), id(11, 1));
 }
 
 #[derive(Default)]
