@@ -48,6 +48,10 @@ struct LocalCopy {
     objects: BTreeMap<String, Value>,
     /// After a reset, the lists must be read before further events.
     needs_lists: bool,
+    /// Whether the copy began with lists. Then it has missed the events before them.
+    was_reset: bool,
+    /// A new chat whose messages must be read before further events: they may be older than it.
+    unread_chat: Option<Value>,
     /// The times of resets although few events were missed.
     early_resets: Vec<Instant>,
     events: u64,
@@ -120,11 +124,19 @@ async fn follow(
             continue;
         };
         let needs_lists = copy.lock().expect(NO_PANIC).needs_lists;
+        let unread_chat = copy.lock().expect(NO_PANIC).unread_chat.clone();
         if needs_lists {
             if let Some(objects) = read_lists(&client, &application).await {
                 let mut copy = copy.lock().expect(NO_PANIC);
                 copy.objects = objects;
                 copy.needs_lists = false;
+            }
+        } else if let Some(chat) = unread_chat {
+            if let Some(messages) = read_messages(&client, &application, &chat).await {
+                let mut copy = copy.lock().expect(NO_PANIC);
+                messages.into_iter().for_each(|message| copy.keep(message));
+                copy.unread_chat = None;
+                continue;
             }
         } else {
             let last = copy.lock().expect(NO_PANIC).last.clone();
@@ -141,7 +153,7 @@ async fn follow(
     }
 }
 
-/// Reads until the connection ends, or until the lists have to be read.
+/// Reads until the connection ends, or until a list has to be read.
 async fn read_events(mut stream: Response, copy: &Mutex<LocalCopy>) {
     let mut received = Vec::new();
     while let Ok(Some(chunk)) = stream.chunk().await {
@@ -151,7 +163,7 @@ async fn read_events(mut stream: Response, copy: &Mutex<LocalCopy>) {
             let block = String::from_utf8(block).expect("events are UTF-8");
             let mut copy = copy.lock().expect(NO_PANIC);
             copy.apply(&block);
-            if copy.needs_lists {
+            if copy.needs_lists || copy.unread_chat.is_some() {
                 return;
             }
         }
@@ -164,6 +176,8 @@ impl LocalCopy {
             last: START.to_owned(),
             objects: BTreeMap::new(),
             needs_lists: false,
+            was_reset: false,
+            unread_chat: None,
             early_resets: Vec::new(),
             events: 0,
             faults: Vec::new(),
@@ -181,7 +195,7 @@ impl LocalCopy {
                 self.early_resets.push(Instant::now());
             }
             self.last = id.to_owned();
-            self.needs_lists = true;
+            (self.needs_lists, self.was_reset) = (true, true);
             return;
         }
         let expected = position(&self.last) + u64::from(name != "position");
@@ -195,6 +209,14 @@ impl LocalCopy {
         }
         self.events += 1;
         let object: Value = serde_json::from_str(data).expect("the data of an event is JSON");
+        if name == "chat.created" && self.was_reset {
+            self.unread_chat = Some(object.clone());
+        }
+        self.keep(object);
+    }
+
+    /// Adds or replaces an object, unless the copy has a higher revision.
+    fn keep(&mut self, object: Value) {
         let uid = object["id"]
             .as_str()
             .expect("an object has an id")
@@ -261,13 +283,17 @@ async fn read_lists(client: &Client, application: &str) -> Option<BTreeMap<Strin
     let chats = read_list(client, format!("{application}/chats?limit=200")).await?;
     let mut objects = Vec::new();
     for chat in &chats {
-        let path = format!("{application}/chats/{}/messages?limit=200", chat["number"]);
-        objects.extend(read_list(client, path).await?);
+        objects.extend(read_messages(client, application, chat).await?);
     }
     let objects = chats.into_iter().chain(objects);
     let by_id =
         objects.map(|object| Some((object["id"].as_str()?.to_owned(), without_count(object))));
     by_id.collect()
+}
+
+async fn read_messages(client: &Client, application: &str, chat: &Value) -> Option<Vec<Value>> {
+    let path = format!("{application}/chats/{}/messages?limit=200", chat["number"]);
+    read_list(client, path).await
 }
 
 async fn read_list(client: &Client, path: String) -> Option<Vec<Value>> {
