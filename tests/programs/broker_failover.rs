@@ -51,18 +51,16 @@ pub(crate) async fn declare_queues_while_the_cluster_forms() {
     let missing = async || Metrics::of(&client).await.sum("chat_queue_missing_members");
     rabbitmq.join().await;
     let queues = cluster.addresses().queues.expect("a cluster has queues");
-    let names = queues.names().await;
-    let two_each = 2.0 * names.len() as f64;
+    let with_journal = queues.names().await.len() + 1;
+    let two_each = 2.0 * with_journal as f64;
     eventually(TIMEOUT, missing, |missing| *missing == two_each).await;
     assert!(cluster.log(Role::Messages).contains("rabbitmq-queues grow"));
 
     let (first, vhost) = (&rabbitmq.nodes[0], cluster.settings().1);
     for node in [1, 2].map(RabbitCluster::node_name) {
         first.client(&["rabbitmq-queues", "grow", &node, "all"]);
-        for stream in names.iter().filter(|name| *name == "chat.journal") {
-            let add = ["rabbitmq-streams", "add_replica", "--vhost", vhost];
-            first.client(&[&add[..], &[stream, &node]].concat());
-        }
+        let add = ["rabbitmq-streams", "add_replica", "--vhost", vhost];
+        first.client(&[&add[..], &["chat.journal", &node]].concat());
     }
     eventually(TIMEOUT, missing, |missing| *missing == 0.0).await;
     cluster.stop().await;
