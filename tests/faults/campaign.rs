@@ -1,5 +1,5 @@
-//! Runs rounds until their time adds up to that of the campaign, and prints their sum. The result of
-//! each round is appended to a file, so an interrupted campaign can be resumed.
+//! Runs rounds until their time adds up to that of the campaign, and prints their sum. The result
+//! of each round is appended to a file, so an interrupted campaign can be resumed.
 
 use crate::results::{Outcome, RoundResult, Tally, table, tallies};
 use crate::round::{OUTCOME, plan};

@@ -346,8 +346,10 @@ async fn changes_that_are_lost_while_they_are_read_are_not_skipped_silently() {
     let mut listener = fixture.listen(None).await;
     *fixture.log.goes_back_to.lock().unwrap() = Some(11);
     fixture.write(3, 1);
-    expect_reset(&mut listener).await;
+    read(&mut listener, 11..=11).await;
     assert_eq!(listener.last(), id(11, 1));
+    fixture.write(2, 2);
+    read(&mut listener, 12..=13).await;
 }
 
 #[derive(Default)]
