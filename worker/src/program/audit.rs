@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use model::clock;
 use model::rows::CountKey;
 use ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
-use ops::{counts, gaps, journal};
+use ops::{counts, gaps};
 use ports::Drift;
 use serde_json::json;
 use std::fmt::Write;
@@ -23,14 +23,6 @@ struct Report {
 /// Fails if anything differs, even if it was repaired.
 pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Result<()> {
     let ports = &cluster.worker_ports;
-    // Repairing would remove from the index what is about to come back.
-    if arguments.repair
-        && !journal::is_database_complete(ports.journal.as_ref(), clock::now()).await?
-    {
-        bail!(
-            "the database may lack what the journal contains: start a worker for messages, and repair when it has checked the journal"
-        );
-    }
     let (counts, drifts) = counts::audit(&*ports.store, arguments.repair).await?;
     let (global_reader, search) = (&*ports.store, &*ports.search);
     let index = index::audit(INDEXING_TIMEOUT, global_reader, search, &mut |_| {}).await?;
