@@ -72,7 +72,7 @@ impl Ops {
         })
         .await?;
         if creation != Creation::Created {
-            return self.replay_creation(creation, &name).await;
+            return self.repeat_creation(creation, &name).await;
         }
         // Nothing is read here: if that failed, the secret would be lost.
         let application = Application {
@@ -99,13 +99,13 @@ impl Ops {
     ) -> Result<Option<CreatedApplication>> {
         let (idem_key, _) = stored_key(name, key);
         match self.ports.store.earlier_creation(&idem_key).await? {
-            Some(earlier) => self.replay_creation(earlier, name).await.map(Some),
+            Some(earlier) => self.repeat_creation(earlier, name).await.map(Some),
             None => Ok(None),
         }
     }
 
     /// The result of a create whose idempotency key was used before.
-    async fn replay_creation(&self, earlier: Creation, name: &Name) -> Result<CreatedApplication> {
+    async fn repeat_creation(&self, earlier: Creation, name: &Name) -> Result<CreatedApplication> {
         let Creation::Existing { token, fingerprint } = earlier else {
             return Err(Error::Gone);
         };

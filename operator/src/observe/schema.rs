@@ -33,7 +33,7 @@ pub(super) fn schema_failure(system: &ChatSystem, report: &str) -> Option<Failur
     };
     let message = format!(
         "{problem}, so data has been lost. Restore a backup as docs/cluster.md describes. \
-         To go on without the lost data instead, as a new system that has to take over the virtual host, {preparation}run: {}",
+         To migrate a restored copy, or to start empty as a new system that has to take over the virtual host, {preparation}run: {}",
         migrate_again(system)
     );
     Some(Failure::new(SCHEMA_MISSING, message))

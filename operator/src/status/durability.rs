@@ -9,8 +9,8 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 /// How long a loss is reported.
 const REPORTED_FOR: SignedDuration = SignedDuration::from_hours(24);
 /// What a replay does not repair.
-const NOT_REPLAYED: &str = "Keys, members and webhooks are as they were before the loss: revoked \
-                            keys and removed members are back, later ones are gone";
+const NOT_REPLAYED: &str = "Changes of keys, members and webhooks are not replayed: revoked keys \
+                            and removed members are back, so revoke and remove them again";
 
 /// Reports a problem when it is True.
 pub(super) fn database_went_back(

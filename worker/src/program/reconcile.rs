@@ -50,7 +50,9 @@ async fn pass(cluster: &Cluster) -> Result<String> {
     let gaps = if journal::is_database_complete(ports.journal.as_ref(), now).await? {
         gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?
     } else {
-        tracing::warn!("no gaps are explained until a worker for messages has checked the journal");
+        tracing::warn!(
+            "no gaps are explained, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
+        );
         0
     };
     live::remove_old_changes(&*ports.store, now).await?;

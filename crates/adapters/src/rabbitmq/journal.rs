@@ -213,7 +213,7 @@ impl JournalReader for Reader {
                 Ok(entry) => return Ok((offset, entry)),
                 Err(newer @ DecodeError::Newer(_)) => return Err(Error::Busy(newer.to_string())),
                 Err(error) => {
-                    tracing::error!(offset, %error, "a message in the journal is no entry, and is skipped")
+                    tracing::error!(offset, %error, "skipped a message in the journal that is not a valid entry")
                 }
             }
         }

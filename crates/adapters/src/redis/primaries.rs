@@ -155,7 +155,10 @@ fn log_change(before: &Known, found: &std::result::Result<Topology, String>) {
             );
         }
         (Some(_), Err(error)) if before.error.is_none() => {
-            tracing::warn!(error, "a failover of redis would not be noticed now");
+            tracing::warn!(
+                error,
+                "cannot ask for the primaries of redis, so a failover would not be noticed; check the servers in CHAT_REDIS_URL"
+            );
         }
         _ => {}
     }

@@ -49,7 +49,7 @@ impl SqlStore {
                 EntryKind::Application(Box::new(row)),
             );
             journal.append(&entry).await.map_err(|error| {
-                tracing::warn!(%error, "an application was changed, but that was not journaled");
+                tracing::warn!(%error, "an application was changed, but that was not journaled; the client gets outcome-unknown and should repeat the request");
                 Error::OutcomeUnknown {
                     number: None,
                     uid: None,
@@ -72,7 +72,7 @@ impl SqlStore {
         let entry = Entry::new(&[commit], clock::now(), EntryKind::Reservation(ends));
         tokio::spawn(async move {
             if let Err(error) = (|| journal.append(&entry)).retry(PAUSES).await {
-                tracing::warn!(%error, "numbers were reserved, but that was not journaled");
+                tracing::warn!(%error, "numbers were reserved, but that was not journaled; they can be given twice if the database and Redis both lose data");
             }
         });
     }

@@ -40,8 +40,8 @@ impl Pages {
         {
             tracing::error!(
                 last_checked = cursor.written_at.to_rfc3339(),
-                "the journal does not reach back to its last check, because entries have expired \
-                 or it was replaced; if the database has lost commits since, they may be lost for good"
+                "the journal does not reach back to its last check, so accepted messages may be \
+                 lost; if the database was restored, restore a later backup"
             );
             // The ids of older transactions are removed, so these would look lost.
             let start = cursor.written_at.min(now).plus(-KEEP_COMMITS_MS / 2);

@@ -84,9 +84,9 @@ pub struct ServerSettings {
     #[arg(long, env = "CHAT_JOURNAL", default_value = "on")]
     journal: Switch,
     /// How long the journal keeps what was accepted. Choose more than the time between two backups.
-    /// 60 to 31622400.
+    /// 60 to 31536000.
     #[arg(long, env = "CHAT_JOURNAL_MAX_AGE_SECONDS", default_value = "90000",
-          value_parser = value_parser!(u64).range(60..=31_622_400))]
+          value_parser = value_parser!(u64).range(60..=31_536_000))]
     journal_max_age_seconds: u64,
     /// How much disk the journal may use on each node of RabbitMQ. At least 1048576.
     #[arg(long, env = "CHAT_JOURNAL_MAX_BYTES", default_value = "2147483648",
