@@ -36,7 +36,7 @@ pub async fn check(ports: &WorkerPorts, journal: &JournalPorts, worker: Uid) -> 
         heartbeat,
         last_commit: heartbeat,
         cursor: status.cursor,
-        pages: Pages::open(journal, status.cursor, heartbeat).await?,
+        pages: Pages::open(journal, status, heartbeat).await?,
         replay: None,
     };
     while check.next_page().await? {}

@@ -3,7 +3,7 @@
 use model::error::Result;
 use model::journal::{Entry, EntryKind};
 use model::{Uid, clock};
-use ports::{Cursor, JournalPorts, JournalReader, JournalStart, KEEP_COMMITS_MS};
+use ports::{Cursor, JournalPorts, JournalReader, JournalStart, JournalStatus, KEEP_COMMITS_MS};
 
 /// A page ends after this many entries or bytes.
 const PAGE_ENTRIES: usize = 256;
@@ -21,12 +21,19 @@ impl Pages {
     /// Also appends the heartbeat.
     pub(super) async fn open(
         ports: &JournalPorts,
-        cursor: Option<Cursor>,
+        status: JournalStatus,
         heartbeat: Uid,
     ) -> Result<Self> {
-        let start = cursor.map(|at| JournalStart::Offset(at.offset));
+        let cursor = status.cursor;
+        // The ids of older transactions are removed, so their entries would look lost.
+        let recent = match status.checked_through.min(clock::now()) {
+            never if never.get() == 0 => JournalStart::First,
+            checked => JournalStart::Time(checked.plus(-KEEP_COMMITS_MS / 2)),
+        };
         // First, because a reader that starts beyond the end gets only what is appended later.
-        let reader = ports.journal.read(start.unwrap_or(JournalStart::First));
+        let reader = ports
+            .journal
+            .read(cursor.map_or(recent, |at| JournalStart::Offset(at.offset)));
         let mut pages = Self {
             reader: reader.await?,
             heartbeat,
@@ -43,9 +50,7 @@ impl Pages {
                 "the journal does not reach back to its last check, so accepted messages may be \
                  lost; if the database was restored, restore a later backup"
             );
-            // The ids of older transactions are removed, so these would look lost.
-            let start = cursor.written_at.min(now).plus(-KEEP_COMMITS_MS / 2);
-            pages.reader = ports.journal.read(JournalStart::Time(start)).await?;
+            pages.reader = ports.journal.read(recent).await?;
             pages.is_too_short = true;
         }
         Ok(pages)

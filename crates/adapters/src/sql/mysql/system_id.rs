@@ -50,7 +50,8 @@ impl SqlStore {
             tx.run("UPDATE system_id SET id = ?", id.to_string())
                 .await?;
             // The copy will have a journal of its own.
-            tx.run("DELETE FROM journal_cursor", ()).await?;
+            let sql = "UPDATE journal_cursor SET entry_offset = NULL, written_at = NULL";
+            tx.run(sql, ()).await?;
             let disable = "UPDATE webhooks SET enabled = 0, test_requested = 0, last_error = ?, \
                            lease = lease + 1, updated_at = ? WHERE enabled = 1";
             let disabled_webhooks = tx.run(disable, (DISABLED_IN_COPY.to_owned(), now)).await?;
