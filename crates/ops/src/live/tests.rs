@@ -342,14 +342,10 @@ async fn after_a_restore_every_reader_starts_again() {
 #[tokio::test(start_paused = true)]
 async fn changes_that_are_lost_while_they_are_read_are_not_skipped_silently() {
     let fixture = Fixture::new();
-    fixture.write(10, 1);
-    let mut listener = fixture.listen(None).await;
+    fixture.write(13, 1);
     *fixture.log.goes_back_to.lock().unwrap() = Some(11);
-    fixture.write(3, 1);
-    read(&mut listener, 11..=11).await;
-    assert_eq!(listener.last(), id(11, 1));
-    fixture.write(2, 2);
-    read(&mut listener, 12..=13).await;
+    let events = super::event::read(&*fixture.log, app(), id(10, 1), 100).await;
+    assert!(matches!(events, Ok(None)), "{events:?}");
 }
 
 #[derive(Default)]
