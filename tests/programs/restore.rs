@@ -9,6 +9,7 @@ use testkit::client::Client;
 use testkit::cluster::{Cluster, Database, Role, Size};
 use testkit::eventually::eventually;
 use testkit::metrics::Metrics;
+use testkit::queues::JOURNAL;
 
 const ONE_OF_EACH: Size = Size {
     apis: 1,
@@ -278,6 +279,15 @@ async fn with_the_journal_everything_comes_back_by_itself_or_up_to_a_chosen_time
     assert_eq!(contents(&client, &applications).await, before);
     assert!(send(&client, &messages, 1).await > newest);
     wait_until_found(&client, &chat, 23).await;
+
+    // A journal that is lost is declared again, reported, and checked again.
+    let queues = cluster.addresses().queues.expect("a cluster has queues");
+    queues.delete(JOURNAL).await;
+    let too_short = async || {
+        let metrics = Metrics::of(&client).await;
+        metrics.sum("chat_journal_too_short_timestamp_seconds")
+    };
+    eventually(TIMEOUT, too_short, |at| *at > 0.0).await;
     cluster.run(&["audit"]).await;
     cluster.stop().await;
 }

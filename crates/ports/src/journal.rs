@@ -42,7 +42,9 @@ pub trait Journal: Send + Sync {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JournalStart {
     First,
+    /// If that is beyond the end, nothing is read until the journal has grown so far.
     Offset(u64),
+    Last,
     /// At the first entry that was appended after this time.
     Time(Millis),
 }

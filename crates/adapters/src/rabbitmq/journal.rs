@@ -110,6 +110,7 @@ impl Journal for RabbitJournal {
         let mut arguments = FieldTable::default();
         let start = match start {
             JournalStart::First => text("first"),
+            JournalStart::Last => text("last"),
             JournalStart::Offset(offset) => AMQPValue::LongLongInt(offset.cast_signed()),
             JournalStart::Time(time) => {
                 AMQPValue::Timestamp(time.get().max(0).cast_unsigned() / 1_000)

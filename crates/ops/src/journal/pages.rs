@@ -30,21 +30,25 @@ impl Pages {
             never if never.get() == 0 => JournalStart::First,
             checked => JournalStart::Time(checked.plus(-KEEP_COMMITS_MS / 2)),
         };
-        // First, because a reader that starts beyond the end gets only what is appended later.
-        let reader = ports
-            .journal
-            .read(cursor.map_or(recent, |at| JournalStart::Offset(at.offset)));
+        let start = cursor.map_or(recent, |cursor| JournalStart::Offset(cursor.offset));
+        let reader = ports.journal.read(start);
         let mut pages = Self {
             reader: reader.await?,
             heartbeat,
             is_too_short: false,
         };
-        let now = clock::now();
-        let entry = Entry::new(&[heartbeat], now, EntryKind::Heartbeat);
+        let entry = Entry::new(&[heartbeat], clock::now(), EntryKind::Heartbeat);
         ports.journal.append(&entry).await?;
-        if let Some(cursor) = cursor
-            && !pages.skip_through(cursor).await?
-        {
+        let Some(cursor) = cursor else {
+            return Ok(pages);
+        };
+        let is_found = match pages.skip_through(cursor).await {
+            Ok(is_found) => is_found,
+            // A journal that was replaced may not have reached the cursor.
+            Err(_) if offset_at_end(ports, &entry).await? <= cursor.offset => false,
+            Err(error) => return Err(error),
+        };
+        if !is_found {
             tracing::error!(
                 last_checked = cursor.written_at.to_rfc3339(),
                 "the journal does not reach back to its last check, so accepted messages may be \
@@ -81,6 +85,19 @@ impl Pages {
             if is_last || page.len() >= PAGE_ENTRIES || bytes >= PAGE_BYTES {
                 return Ok(page);
             }
+        }
+    }
+}
+
+/// Appends a heartbeat again, and returns the offset of either copy. The last entry of a replica
+/// that lags would not do.
+async fn offset_at_end(ports: &JournalPorts, heartbeat: &Entry) -> Result<u64> {
+    let mut reader = ports.journal.read(JournalStart::Last).await?;
+    ports.journal.append(heartbeat).await?;
+    loop {
+        let (offset, entry) = reader.next().await?;
+        if entry == *heartbeat {
+            return Ok(offset);
         }
     }
 }

@@ -320,7 +320,10 @@ async fn a_journal_that_has_expired_or_was_replaced_is_reported_and_its_rest_is_
             return;
         };
         let chat = system.new_chat().await;
-        system.check().await;
+        // A new journal will end before the cursor.
+        for _ in 0..5 {
+            system.check().await;
+        }
         system.back_up().await;
         system.store([create(chat, 1, "gone")]).await;
         lose_entries(&mut system.journal.entries.lock());

@@ -74,10 +74,7 @@ async fn entries_are_read_in_order_from_any_offset_without_those_of_others() {
         let offsets = expect(JournalStart::First, &entries).await;
         expect(JournalStart::Offset(offsets[50]), &entries[50..]).await;
         expect(JournalStart::Time(clock::now().plus(-3_600_000)), &entries).await;
-        let mut beyond_the_end = journal.read(JournalStart::Offset(1_000)).await.unwrap();
-        let next = heartbeat();
-        journal.append(&next).await.unwrap();
-        assert_eq!(beyond_the_end.next().await.unwrap().1, next);
+        expect(JournalStart::Last, &entries[99..]).await;
     })
     .await;
 }

@@ -61,8 +61,8 @@ impl Journal for MemoryJournal {
         let offset = match start {
             JournalStart::Offset(offset) => usize::try_from(offset).unwrap(),
             JournalStart::First | JournalStart::Time(_) => 0,
+            JournalStart::Last => self.entries.lock().len().saturating_sub(1),
         };
-        let offset = offset.min(self.entries.lock().len());
         Ok(Box::new(MemoryReader(self.clone(), offset)))
     }
 
