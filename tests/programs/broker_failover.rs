@@ -1,6 +1,6 @@
 //! A cluster of three RabbitMQ nodes loses one, while all programs keep running.
 
-use crate::recovery::{ClusterUnderLoad, ONE_OF_EACH, RECOVERY, RECOVERY_FROM_SILENCE};
+use crate::recovery::{ClusterUnderLoad, ONE_OF_EACH};
 use std::time::Duration;
 use testkit::client::Client;
 use testkit::cluster::{Cluster, Role, Servers};
@@ -24,16 +24,14 @@ pub(crate) async fn lose_leaders() {
     for _ in 0..2 {
         let leader = rabbitmq.leader(&vhost, "chat.messages").await;
         rabbitmq.nodes[leader].pause();
-        system
-            .measure_recovery("suspended", RECOVERY_FROM_SILENCE)
-            .await;
+        system.measure_recovery("suspended").await;
         // In the place of a node that does not come back.
         rabbitmq.nodes[leader].kill();
         rabbitmq.start_killed_nodes().await;
 
         let leader = rabbitmq.leader(&vhost, "chat.messages").await;
         rabbitmq.nodes[leader].kill();
-        system.measure_recovery("killed", RECOVERY).await;
+        system.measure_recovery("killed").await;
         rabbitmq.start_killed_nodes().await;
     }
     system.finish().await;

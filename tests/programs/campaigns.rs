@@ -77,7 +77,7 @@ async fn the_whole_flow_works_on_a_cluster_with_mysql() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs replicated servers: make test-long"]
-async fn a_failover_without_loss_breaks_no_promise_and_is_over_in_time() {
+async fn a_failover_without_loss_breaks_no_promise() {
     failover::fail_over_without_loss().await;
 }
 
@@ -89,7 +89,7 @@ async fn without_the_journal_a_failover_loses_messages() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs replicated servers: make test-long"]
-async fn the_loss_of_a_queue_leader_breaks_no_promise_and_is_over_in_time() {
+async fn the_loss_of_a_queue_leader_breaks_no_promise() {
     broker_failover::lose_leaders().await;
 }
 

@@ -1,6 +1,6 @@
 //! The replica of MySQL takes over, while all programs keep running.
 
-use crate::recovery::{ClusterUnderLoad, ONE_OF_EACH, RECOVERY, RECOVERY_FROM_SILENCE};
+use crate::recovery::{ClusterUnderLoad, ONE_OF_EACH};
 use reqwest::Method;
 use serde_json::json;
 use std::ops::RangeInclusive;
@@ -63,11 +63,7 @@ pub(crate) async fn fail_over_without_loss() {
     let Some(mut system) = started.await else {
         return;
     };
-    for (fault, promised) in [
-        ("killed", RECOVERY),
-        ("demoted", RECOVERY),
-        ("suspended", RECOVERY_FROM_SILENCE),
-    ] {
+    for fault in ["killed", "demoted", "suspended"] {
         mysql.hold_back_replication().await;
         system.wait_for_more_creates().await;
         let primary = mysql.primary();
@@ -77,7 +73,7 @@ pub(crate) async fn fail_over_without_loss() {
             _ => mysql.nodes[primary].pause(),
         }
         mysql.promote_replica().await;
-        system.measure_recovery(fault, promised).await;
+        system.measure_recovery(fault).await;
         mysql.rebuild_replica().await;
     }
     system.finish().await;

@@ -15,10 +15,6 @@ pub(crate) const ONE_OF_EACH: Size = Size {
     apis: 1,
     workers: 1,
 };
-/// The promised time from a new primary or leader until a message to a new chat can be read.
-pub(crate) const RECOVERY: Duration = Duration::from_secs(5);
-/// The same if the old one is suspended or cut off.
-pub(crate) const RECOVERY_FROM_SILENCE: Duration = Duration::from_secs(30);
 /// A client repeats a request that takes longer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -31,8 +27,8 @@ pub(crate) struct ClusterUnderLoad {
     application: String,
     writers: Writers,
     seed: Seed,
-    /// Each failover, the time of its recovery, and the promised time.
-    recoveries: Vec<(String, Duration, Duration)>,
+    /// Each failover, and the time of its recovery.
+    recoveries: Vec<String>,
 }
 
 impl ClusterUnderLoad {
@@ -57,7 +53,7 @@ impl ClusterUnderLoad {
     }
 
     /// Measures the time from now until a message to a new chat is accepted and can be read.
-    pub(crate) async fn measure_recovery(&mut self, failover: &str, promised: Duration) {
+    pub(crate) async fn measure_recovery(&mut self, failover: &str) {
         let started = Instant::now();
         let chats = format!("{}/chats", self.application);
         let chat = self
@@ -66,7 +62,7 @@ impl ClusterUnderLoad {
         let (messages, body) = (format!("{chat}/messages"), json!({ "content": "again" }));
         let message = self.repeat(Method::POST, &messages, Some(body), 201).await;
         self.repeat(Method::GET, &message, None, 200).await;
-        let recovery = (failover.to_owned(), started.elapsed(), promised);
+        let recovery = format!("{failover}: {:.1?}", started.elapsed());
         self.recoveries.push(recovery);
         self.wait_for_more_creates().await;
     }
@@ -75,18 +71,14 @@ impl ClusterUnderLoad {
         self.writers.wait_for_more_creates(CREATES).await;
     }
 
-    /// Checks that no promise was broken, and that each recovery was in time.
+    /// Checks that no promise was broken. The times are only printed, because they depend on the
+    /// machine: `make faults` compares them with their limits.
     #[expect(clippy::print_stdout, reason = "`make test-long` lists what was found")]
     pub(crate) async fn finish(self) {
-        let times = self.recoveries.iter();
-        let times = times.map(|(failover, took, _)| format!("{failover}: {took:.1?}"));
-        println!("found: {}", times.collect::<Vec<_>>().join(", "));
+        println!("found: {}", self.recoveries.join(", "));
         self.writers.load.end();
         let history = self.writers.finish().await;
         check_cluster(&self.cluster, &self.client, &history, self.seed).await;
-        for (failover, took, promised) in self.recoveries {
-            assert!(took <= promised, "{failover}: {took:?}");
-        }
         self.cluster.stop().await;
     }
 
