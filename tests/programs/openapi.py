@@ -20,6 +20,7 @@ RULES = [
     ("ids of events are opaque", "after|Last-Event-ID", "is not the id of an event"),
     ("parameters cannot exclude each other", "before|after|limit|order", "together with|is not a parameter of this route"),
     ("Schemathesis removes the quotes of an entity tag", "If-Match", "is not a list of entity tags"),
+    ("Schemathesis sends 0 where the pattern allows only *", "If-Match", "cannot be a tag here"),
     ("it depends on earlier requests", "keys", "there are 2 active keys already"),
     ("it depends on earlier requests", "webhooks", "there are 10 webhooks already"),
     ("it depends on earlier requests", "webhook_id", "is disabled"),
