@@ -81,7 +81,7 @@ struct Backend {
     dialect: &'static Dialect,
     /// The address of the server without credentials; `None` for a database in this process.
     address: Option<Arc<str>>,
-    /// Checks that the server accepts a new connection, once for all callers that wait. `None`
+    /// Checks that a new connection reaches a primary, once for all callers that wait. `None`
     /// without a server.
     probe: Option<Batcher<(), Result<()>>>,
     /// Sends when another server has become the primary. `None` without a server.

@@ -104,6 +104,7 @@ pub trait GlobalReader: Send + Sync {
         limit: u32,
     ) -> Result<Page<(Token, Message), MessageKey>>;
     /// For each key that has a row, the write that makes the index equal to the current row.
+    /// `Unavailable` while there is no primary, because the rows of any other server may be old.
     async fn index_writes(&self, keys: &[MessageKey]) -> Result<Vec<IndexWrite>>;
     /// A `Digest` of the visible messages of each chat that has any, ordered by key.
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>>;

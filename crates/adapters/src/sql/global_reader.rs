@@ -90,6 +90,9 @@ impl GlobalReader for SqlStore {
     }
 
     async fn index_writes(&self, keys: &[MessageKey]) -> Result<Vec<IndexWrite>> {
+        // Open connections may still lead to an old primary. It lacks what other processes have
+        // stored on the new one, and nothing would ask to index these rows again.
+        self.backend.probe().await?;
         let join = self.backend.dialect.join_in_order;
         // Selects only what the index needs: the `Any` driver converts every selected column.
         let sql = format!(

@@ -163,7 +163,7 @@ async fn look_for_new_primary(options: Arc<AnyConnectOptions>, primary: Weak<Pri
     }
 }
 
-/// Opens a connection outside of the pool and closes it.
+/// Opens a connection outside of the pool and closes it. `Unavailable` if its server is read-only.
 async fn probe(options: &AnyConnectOptions, primary: &Primary) -> Result<()> {
     let connect = async {
         let mut conn = options.connect().await?;
@@ -173,7 +173,7 @@ async fn probe(options: &AnyConnectOptions, primary: &Primary) -> Result<()> {
     };
     // Its callers wait no longer, and later ones wait for the next probe.
     let probed = with_timeout(CONNECT_TIMEOUT - PROBE_DELAY, connect).await;
-    probed.map_err(errors::classify)?
+    probed.map_err(errors::classify)??.check_writable()
 }
 
 /// Probes once, and returns the same result for each caller.

@@ -32,26 +32,35 @@ impl Backend {
     /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does
     /// not answer.
     pub(super) async fn acquire(&self, pool: &AnyPool) -> Result<PoolConnection<Any>> {
-        let Some(probe) = &self.probe else {
+        if self.probe.is_none() {
             return pool.acquire().await.map_err(|error| self.error(error));
-        };
+        }
         let mut server_answered = false;
         let second_attempt = async {
             tokio::time::sleep(PROBE_DELAY).await;
-            let probed = probe.submit((), 0).await;
-            probed.unwrap_or_else(|| Err(Error::internal("the probe of the database panicked")))?;
+            self.probe().await?;
             server_answered = true;
             // The first attempt may be waiting for a connection that the network has lost.
-            Ok(pool.acquire().await)
+            Ok::<_, Error>(pool.acquire().await)
         };
         let acquired = tokio::select! {
             biased;
             first = pool.acquire() => first,
-            second = second_attempt => second.map_err(|error| self.with_address(error))?,
+            second = second_attempt => second?,
         };
         acquired.map_err(|error| match error {
             sqlx::Error::PoolTimedOut if !server_answered => self.error(timed_out(CONNECT_TIMEOUT)),
             error => self.error(error),
         })
+    }
+
+    /// Opens a connection after this call began, and so learns which server is the primary.
+    pub(super) async fn probe(&self) -> Result<()> {
+        let Some(probe) = &self.probe else {
+            return Ok(());
+        };
+        let panicked = || Err(Error::internal("the probe of the database panicked"));
+        let probed = probe.submit((), 0).await.unwrap_or_else(panicked);
+        probed.map_err(|error| self.with_address(error))
     }
 }

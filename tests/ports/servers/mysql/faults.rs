@@ -9,6 +9,7 @@ use adapters::sql::open_mysql;
 use futures::future::join_all;
 use model::error::{Error, Result};
 use model::rows::CommandOutcome;
+use ports::GlobalReader;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 use testkit::servers::MARIADB;
@@ -49,6 +50,7 @@ async fn a_read_only_server_is_unavailable_for_writes(server: &str) {
     server.execute("SET GLOBAL read_only = 1").await;
     assert_unavailable(apply(&store, &command).await, &["it is read-only"]);
     assert_unavailable(store.check_writable().await, &["it is read-only"]);
+    assert_unavailable(store.index_writes(&[]).await, &["it is read-only"]);
     store.schema_ready().await.unwrap();
     // A program that has never written to this server takes it for a replica.
     assert_unavailable(server.store().schema_ready().await, &["it is read-only"]);
@@ -99,6 +101,23 @@ async fn work_on_the_old_primary_ends_when_there_is_a_new_one() {
     let ended = tokio::time::timeout(TIMEOUT, work).await.unwrap();
     assert_unavailable(ended, &["another server has become the primary"]);
     store.check_writable().await.unwrap();
+    store.close().await;
+}
+
+/// Another process may already have stored these rows on a new primary.
+#[tokio::test]
+async fn rows_are_read_for_the_index_only_after_looking_for_a_new_primary() {
+    let Some(server) = PrivateDatabaseServer::start(MARIADB).await else {
+        return;
+    };
+    let store = server.store();
+    let fail_over_and_read = async {
+        server.execute("SET GLOBAL server_id = 7").await;
+        store.index_writes(&[]).await.unwrap();
+        store.check_writable().await
+    };
+    let ended = store.with_index_lock(fail_over_and_read).await;
+    assert_unavailable(ended, &["another server has become the primary"]);
     store.close().await;
 }
 

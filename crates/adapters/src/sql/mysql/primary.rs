@@ -35,7 +35,7 @@ struct Current {
 }
 
 /// What a server says about itself.
-struct Server {
+pub(super) struct Server {
     name: String,
     is_read_only: bool,
 }
@@ -43,9 +43,11 @@ struct Server {
 impl Primary {
     /// Takes the server of a new connection for the primary. `Unavailable`: it is a replica, whose
     /// rows may be old. A primary that has become read-only is still read until there is a new one.
-    pub(super) async fn admit(&self, conn: &mut AnyConnection) -> Result<()> {
+    pub(super) async fn admit(&self, conn: &mut AnyConnection) -> Result<Server> {
         let row = conn.fetch_one(SELECT_SERVER).await;
-        self.record(decode(&row.map_err(errors::classify)?)?, Instant::now())
+        let server = decode(&row.map_err(errors::classify)?)?;
+        self.record(&server, Instant::now())?;
+        Ok(server)
     }
 
     /// Whether a connection of this age leads to the primary.
@@ -63,13 +65,13 @@ impl Primary {
         self.was_used.swap(false, Ordering::Relaxed) || self.failovers.receiver_count() > 0
     }
 
-    fn record(&self, server: Server, now: Instant) -> Result<()> {
+    fn record(&self, server: &Server, now: Instant) -> Result<()> {
         let mut current = self.current.lock();
         if current.as_ref().is_some_and(|it| it.name == server.name) {
             return Ok(());
         }
         server.check_writable()?;
-        let name = server.name;
+        let name = server.name.clone();
         if let Some(Current { name: old, .. }) = &*current {
             tracing::warn!(
                 old,
@@ -84,7 +86,7 @@ impl Primary {
 }
 
 impl Server {
-    fn check_writable(&self) -> Result<()> {
+    pub(super) fn check_writable(&self) -> Result<()> {
         if self.is_read_only {
             let problem = format!("the server is {}; {READ_ONLY}", self.name);
             return Err(Error::unavailable("database", problem));
