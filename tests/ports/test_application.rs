@@ -78,7 +78,6 @@ pub(crate) async fn create_application(store: &SqlStore, app: AppId) {
             expires_at: None,
             revoked_at: None,
         },
-        now: Millis::new(0),
     };
     store.create_application(new).await.unwrap();
 }

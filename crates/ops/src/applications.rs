@@ -65,7 +65,6 @@ impl Ops {
                 idem_salt: clock::random_bytes(),
                 idem_key: idem_key.clone(),
                 key: record,
-                now: clock::now(),
             };
             let creation = self.ports.store.create_application(new.clone()).await?;
             Ok((creation, new, secret))
@@ -81,8 +80,8 @@ impl Ops {
             chats_count: 0,
             quota: Quota::default(),
             used: Usage::default(),
-            created_at: new.now,
-            updated_at: new.now,
+            created_at: new.key.created_at,
+            updated_at: new.key.created_at,
         };
         Ok(CreatedApplication {
             application,

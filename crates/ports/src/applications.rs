@@ -72,8 +72,8 @@ pub struct NewApplication {
     pub name: Name,
     pub idem_salt: [u8; 32],
     pub idem_key: Option<(String, Fingerprint)>,
+    /// The application gets the `created_at` of this key, by which the journal finds it.
     pub key: KeyRecord,
-    pub now: Millis,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

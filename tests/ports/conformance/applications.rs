@@ -17,9 +17,9 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
         name,
         idem_salt,
         key,
-        now,
         idem_key: _,
     } = new;
+    let now = key.created_at;
     let expected = StoredTenant {
         app,
         token,
@@ -145,10 +145,8 @@ pub(crate) async fn applications_are_listed_oldest_first(store: Store) {
     let mut created = Vec::new();
     // The newest application is stored first.
     for age in [0, 1, 2] {
-        let new = NewApplication {
-            now: NOW.plus(-age),
-            ..new_application()
-        };
+        let mut new = new_application();
+        new.key.created_at = NOW.plus(-age);
         store.create(&new).await;
         created.push(new.token);
     }

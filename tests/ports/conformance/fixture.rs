@@ -235,7 +235,6 @@ pub(crate) fn new_application() -> NewApplication {
         idem_salt: rand::random(),
         idem_key: None,
         key: new_key(),
-        now: NOW,
     }
 }
 
@@ -309,7 +308,7 @@ pub(crate) fn delete_message(key: MessageKey, rev: i64) -> Command {
     })
 }
 
-pub(super) fn delete_chat(key: ChatKey, rev: i64) -> Command {
+pub(crate) fn delete_chat(key: ChatKey, rev: i64) -> Command {
     Command::DeleteChat(DeleteChat {
         key,
         rev: Rev::from_stored(rev),

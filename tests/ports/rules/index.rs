@@ -44,7 +44,6 @@ fn application(app: AppId) -> NewApplication {
             expires_at: None,
             revoked_at: None,
         },
-        now: NOW,
     }
 }
 

@@ -45,6 +45,9 @@ fn quota_columns() -> String {
     format!("a.quota_messages, a.quota_bytes, {n}, {bytes}")
 }
 
+/// Rises with each change, whatever the clocks say, because a replay keeps the row with the highest.
+const UPDATED_AT: &str = "updated_at = CASE WHEN updated_at < ? THEN ? ELSE updated_at + 1 END";
+
 #[async_trait]
 impl Applications for SqlStore {
     async fn create_application(&self, new: NewApplication) -> Result<Creation> {
@@ -103,18 +106,18 @@ impl Applications for SqlStore {
 
     async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool> {
         let sql = format!(
-            "UPDATE applications SET name = ?, updated_at = ? WHERE app_id = ? AND state = {LIVE}"
+            "UPDATE applications SET name = ?, {UPDATED_AT} WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_application(tenant, sql, (name, now)).await
+        self.update_application(tenant, sql, (name, now, now)).await
     }
 
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool> {
         let Quota { messages, bytes } = quota;
         let sql = format!(
-            "UPDATE applications SET quota_messages = ?, quota_bytes = ?, updated_at = ? \
+            "UPDATE applications SET quota_messages = ?, quota_bytes = ?, {UPDATED_AT} \
              WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_application(tenant, sql, (messages, bytes, now))
+        self.update_application(tenant, sql, (messages, bytes, now, now))
             .await
     }
 
@@ -236,8 +239,8 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<A
         &new.name,
         idempotency,
         LIVE,
-        new.now,
-        new.now,
+        new.key.created_at,
+        new.key.created_at,
     );
     tx.run(insert("applications", &columns, 1), values).await?;
     insert_key(tx, new.app, &new.key).await?;

@@ -53,7 +53,6 @@ impl Store {
                 expires_at: None,
                 revoked_at: None,
             },
-            now: NOW,
         };
         rows.create_application(application).await.unwrap();
         let store = Self { rows, _dir: dir };

@@ -26,7 +26,6 @@ pub(super) fn application() -> NewApplication {
             expires_at: None,
             revoked_at: None,
         },
-        now: Millis::new(0),
     }
 }
 
