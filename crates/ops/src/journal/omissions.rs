@@ -31,6 +31,22 @@ impl Omissions {
         let omits = |(end, after): &(u64, Millis)| offset < *end && accepted_at > *after;
         self.0.iter().any(omits)
     }
+
+    /// Logs an error if the database contains what is omitted.
+    pub(super) async fn report_if_stored(&self, ports: &JournalPorts) -> Result<()> {
+        let Some(after) = self.0.iter().map(|(_, after)| *after).min() else {
+            return Ok(());
+        };
+        if ports.commits.status().await?.checked_through > after {
+            tracing::error!(
+                replay_until = after.to_rfc3339(),
+                "the database contains what --replay-until has undone, so a chat or application \
+                 may be deleted again, with all later messages; restore a backup from before that \
+                 time, or one that was made after --replay-until ran"
+            );
+        }
+        Ok(())
+    }
 }
 
 /// From now on, nothing in the journal that was accepted after `after` is replayed. No worker may
@@ -48,11 +64,14 @@ pub async fn omit_after(ports: &JournalPorts, after: Millis, now: Millis) -> Res
             "name a time before the mistake",
         );
     }
-    let checked_through = ports.commits.status().await?.checked_through;
-    if checked_through > after {
-        let checked_through = checked_through.to_rfc3339();
+    let status = ports.commits.status().await?;
+    // During a replay, only the cursor moves.
+    let reached = status.cursor.map(|cursor| cursor.written_at);
+    let reached = reached.unwrap_or(status.checked_through);
+    if reached > after {
+        let reached = reached.to_rfc3339();
         return invalid(
-            format!("the database contains everything up to {checked_through} already"),
+            format!("the database contains everything up to {reached} already"),
             "stop all workers, restore an earlier backup, and run this before any worker starts",
         );
     }

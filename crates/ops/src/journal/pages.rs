@@ -52,7 +52,8 @@ impl Pages {
             tracing::error!(
                 last_checked = cursor.written_at.to_rfc3339(),
                 "the journal does not reach back to its last check, so accepted messages may be \
-                 lost; if the database was restored, restore a later backup"
+                 lost; if the database was restored, restore a later backup, or run \
+                 `chat-worker migrate --after-restore`"
             );
             pages.reader = ports.journal.read(recent).await?;
             pages.is_too_short = true;

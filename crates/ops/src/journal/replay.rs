@@ -8,7 +8,7 @@ use model::command::{self, Command, DeadLetterReason, DecodeError, Origin, Queue
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
 use model::rows::Precondition;
-use model::{Millis, Scope, Uid, clock};
+use model::{Millis, Scope, State, Uid, clock};
 use ports::retry::retry;
 use ports::{JournalPorts, WorkerPorts};
 use std::collections::BTreeMap;
@@ -49,10 +49,12 @@ impl<'a> Replay<'a> {
              journal, and numbers continue higher. Keys, members and webhooks are as they were \
              then: revoked keys and removed members are back, so revoke and remove them again"
         );
+        let omissions = Omissions::read(journal, start, end).await?;
+        omissions.report_if_stored(journal).await?;
         Ok(Self {
             ports,
             journal,
-            omissions: Omissions::read(journal, start, end).await?,
+            omissions,
             commits: vec![commit],
             commands: 0,
             dead_letters: Vec::new(),
@@ -156,11 +158,14 @@ impl<'a> Replay<'a> {
             .notifier
             .notify(commands.iter().filter_map(Command::app).collect());
         index::request(&*ports.publisher, rows, clock::now(), Origin::default()).await?;
-        for (result, encoded) in results.into_iter().zip(encoded) {
+        for ((result, command), encoded) in results.into_iter().zip(commands).zip(encoded) {
             if let Some((reason, detail)) = result.dead_letter() {
                 self.dead_letters.push((encoded.to_vec(), reason, detail));
             } else if let CommandResult::NotDone(error) = result {
                 return Err(error);
+            } else if let Command::DeleteChat(delete) = command {
+                // A request may have found the chat live while its delete was lost.
+                ports.numbers.mark(delete.key, State::Deleted).await;
             }
         }
         self.commands += commands.len() as u64;

@@ -6,8 +6,10 @@ mod system;
 
 use super::database::Database;
 use crate::conformance::fixture::{
-    create_message, delete_message, edit_message, edit_message_if, new_application, number,
+    create_message, delete_chat, delete_message, edit_message, edit_message_if, new_application,
+    number,
 };
+use adapters::memory::numbers::MemoryNumbers;
 use adapters::sql::SqlStore;
 use async_trait::async_trait;
 use model::command::{Command, CreateMessage, DeadLetterReason};
@@ -15,12 +17,14 @@ use model::error::Result;
 use model::journal::EntryKind;
 use model::rows::{CommandOutcome, Keys, Plan};
 use model::testing::tenant;
-use model::{ChatKey, FieldRevs, Fingerprint, IfMatch, Millis, Name, Quota, Rev, Scope, clock};
+use model::{
+    ChatKey, FieldRevs, Fingerprint, IfMatch, Millis, Name, Quota, Rev, Scope, State, clock,
+};
 use ops::journal;
 use ops::persist::CommandResult;
 use ports::{
-    ApplicationRecords, Applications, BlockRequest, NewApplication, Planner, Reader, Sequences,
-    Writer,
+    ApplicationRecords, Applications, BlockRequest, NewApplication, NumberGrant, Numbers, Planner,
+    Reader, Sequences, Writer,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -281,6 +285,41 @@ async fn the_repeated_create_of_an_application_is_journaled_and_survives_a_names
 }
 
 #[tokio::test]
+async fn the_last_rename_comes_back_even_if_its_clock_was_behind() {
+    let Some(system) = System::start(MYSQL).await else {
+        return;
+    };
+    let tenant = tenant(system.new_chat().await.app);
+    system.back_up().await;
+    for (name, skew) in [("first", 1_000), ("last", 0)] {
+        let (name, now) = (Name::parse(name).unwrap(), clock::now().plus(skew));
+        let renamed = system.api.rename_application(tenant, &name, now).await;
+        assert!(renamed.unwrap());
+    }
+    go_back(&system.database).await;
+    system.check().await;
+    let application = system.api.application(tenant).await.unwrap();
+    assert_eq!(application.unwrap().name.as_str(), "last");
+}
+
+#[tokio::test]
+async fn a_chat_gets_no_numbers_once_its_delete_is_replayed() {
+    let Some(mut system) = System::start(MYSQL).await else {
+        return;
+    };
+    let numbers = Arc::new(MemoryNumbers::new(Arc::new(system.api.clone()), 8));
+    system.worker.numbers = numbers.clone();
+    let chat = system.new_chat().await;
+    system.back_up().await;
+    system.store([delete_chat(chat, 1)]).await;
+    go_back(&system.database).await;
+    numbers.mark(chat, State::Live).await;
+    system.check().await;
+    let taken = numbers.take(Scope::Messages(chat), None).await;
+    assert_eq!(taken.unwrap(), NumberGrant::Gone);
+}
+
+#[tokio::test]
 async fn what_is_omitted_stays_so_after_another_restore() {
     let Some(system) = System::start(MYSQL).await else {
         return;
@@ -299,6 +338,12 @@ async fn what_is_omitted_stays_so_after_another_restore() {
             .to_string()
             .contains("restore an earlier backup")
     );
+
+    // A replay that has passed that time, but has not ended.
+    let unfinished = "UPDATE journal_cursor SET checked_through = 0";
+    system.database.execute(unfinished.to_owned()).await;
+    let too_late = journal::omit_after(&system.ports, until, clock::now()).await;
+    assert!(too_late.is_err());
 
     go_back(&system.database).await;
     journal::omit_after(&system.ports, until, clock::now())
