@@ -59,4 +59,6 @@ export RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="-noinput $name_option $node -start_e
 # Every minute, the broker runs a second Erlang VM to make sure that epmd is running. Without -start_epmd false, this VM
 # would start an epmd process, which would outlive the broker.
 export ERL_ZFLAGS="-start_epmd false" ERL_CRASH_DUMP_SECONDS=0
-command=("$here/inside" "$root" "$dir" /usr/lib/rabbitmq/bin/rabbitmq-server)
+# Erlang often yields its processor, so beside busy processes it starts six times slower. After setsid it has a share of the
+# processors, and yields only to itself: see "The autogroup feature" in sched(7).
+command=(${END_WITH_PARENT:+setsid} "$here/inside" "$root" "$dir" /usr/lib/rabbitmq/bin/rabbitmq-server)
