@@ -57,7 +57,7 @@ test-as-root: ## run all tests with sudo, skipping nothing: installs Debian pack
 test-long: programs ## the campaigns: tests with many rounds, one after the other, resuming where they were interrupted
 	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test programs -- campaigns
 	tests/scripts/stack with tests/scripts/resumable test-long $(TEST) --test ports -- campaigns
-	$(MAKE) faults PROFILE=dev CLIENTS=16 MINUTES=15 SEED=$$((16#$$(git rev-parse --short=8 HEAD)))
+	$(MAKE) faults PROFILE=dev RATE=0 MINUTES=15 SEED=$$((16#$$(git rev-parse --short=8 HEAD)))
 	MUTATIONS=1000 KILL_EVERY=1 tests/scripts/offline/control-plane $(TEST) --test control_plane -- mutate kill
 
 test-control-plane: ## test the operator and the charts on a real API server without nodes, which it starts and stops
@@ -83,7 +83,7 @@ soak: programs ## load and random kills on a cluster for MINUTES=2, then check t
 
 # See docs/faults.md, also for ONLY and ROUND.
 faults: SEED ?= 1
-faults: CLIENTS ?= 160
+faults: RATE ?= 500
 faults: JOURNAL ?= on
 faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under load for MINUTES=2, resuming where it was interrupted; prints what was lost
 	$(if $(filter dev,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p api -p worker --features $(CLUSTER))
@@ -92,7 +92,7 @@ faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under
 	tests/scripts/offline/fetch trixie sid elasticsearch > /dev/null
 	target=$$(realpath -m $${CARGO_TARGET_DIR:-target}); \
 	E2E_PROGRAMS=$$target/$(subst dev,debug,$(PROFILE)) FAULTS_DIR=$$target/faults/$(PROFILE) FAULTS_MINUTES=$(MINUTES) \
-		FAULTS_SEED=$(SEED) FAULTS_CLIENTS=$(CLIENTS) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
+		FAULTS_SEED=$(SEED) FAULTS_RATE=$(RATE) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
 		RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/scripts/lint $(TEST) --test faults -- --ignored --nocapture --exact campaign
 
 check: fmt lint no-drivers ## format, lints, and what the programs may link

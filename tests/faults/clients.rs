@@ -10,7 +10,7 @@ use testkit::client::Client;
 use testkit::load::{Load, Writer};
 use testkit::seed::Seed;
 use testkit::watcher::Watcher;
-use testkit::writers::PAUSE;
+use testkit::writers::CLIENTS;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -18,7 +18,11 @@ use tokio::time::timeout;
 const APPLICATIONS: usize = 3;
 /// So many that most stay below 1,000 messages, which one search can return.
 const CHATS_EACH: usize = 16;
-const NEW_CHATS: f64 = 0.004;
+const NEW_CHATS: f64 = 0.02;
+/// The pause of each client that also edits, deletes and reads.
+const PAUSE: Duration = Duration::from_millis(250);
+/// The messages a second of each client that only creates messages.
+const RATE_EACH: u32 = 2;
 /// Time for all clients to learn the results of their creates, once the fault has ended.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -38,15 +42,21 @@ pub(crate) struct Recording {
 }
 
 impl Clients {
-    pub(crate) async fn start(client: &Client, count: u32, seed: Seed) -> Self {
+    /// `rate`: the messages a second of those clients that do nothing else.
+    pub(crate) async fn start(client: &Client, rate: u32, seed: Seed) -> Self {
         let load = Load::new(u64::MAX).with_pause(PAUSE);
         let mut load = load.with_new_chats(NEW_CHATS);
         load.prepare(client, APPLICATIONS, CHATS_EACH).await;
         let load = Arc::new(load);
         let (current_client, receiver) = watch::channel(Some(client.clone()));
-        let writers = (0..count).map(|client| {
+        let writers = (0..CLIENTS + rate.div_ceil(RATE_EACH)).map(|client| {
             let rng = seed.rng(u64::from(client));
-            tokio::spawn(Writer::new(load.clone(), receiver.clone(), client, rng).run())
+            let writer = Writer::new(load.clone(), receiver.clone(), client, rng);
+            if client < CLIENTS {
+                tokio::spawn(writer.run())
+            } else {
+                tokio::spawn(writer.run_at_rate(RATE_EACH))
+            }
         });
         let tokens: BTreeSet<&str> = load.chats.iter().map(|chat| chat.app.as_str()).collect();
         let watch = |token| Watcher::start(token, receiver.clone());

@@ -11,13 +11,13 @@ use std::time::Duration;
 use testkit::eventually::eventually;
 use testkit::private_server::PrivateServer;
 use testkit::servers::RABBITMQ;
-use tokio::time::timeout;
+use tokio::time::sleep;
 
 /// The queues that a message to a new chat needs.
 const QUEUES: [&str; 2] = ["chat.chats", "chat.messages"];
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long a node may take to rejoin the others before it is restarted.
-const REJOIN_TIMEOUT: Duration = Duration::from_secs(40);
+/// How long an old leader runs beside the new one before it is restarted.
+const TIME_TO_INTERFERE: Duration = Duration::from_secs(3);
 
 pub(crate) async fn fail(system: &mut System, failure: Failure, rng: &mut SmallRng) -> Effects {
     let victim = choose_victim(system, failure, rng).await;
@@ -34,16 +34,13 @@ pub(crate) async fn fail(system: &mut System, failure: Failure, rng: &mut SmallR
     }
     let effects = Effects::of(system.probe.time_to_recover().await);
     system.network.heal(&mut nodes[victim]).await;
-    // Nodes can disagree about a partition for good, above all after one was suspended:
+    // A node that returns before it has paused itself stays in a partition of its own:
     // https://www.rabbitmq.com/docs/partitions#suspend
-    let rejoined = timeout(REJOIN_TIMEOUT, system.rabbitmq.wait_until_healthy()).await;
-    if rejoined.is_err() {
-        note(&format!(
-            "rabbitmq-{victim} has not rejoined, and is restarted"
-        ));
+    if ![Failure::Killed, Failure::CutFromPrograms].contains(&failure) {
+        sleep(TIME_TO_INTERFERE).await;
         system.rabbitmq.nodes[victim].kill();
-        system.rabbitmq.start_killed_nodes().await;
     }
+    system.rabbitmq.start_killed_nodes().await;
     effects
 }
 

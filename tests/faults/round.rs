@@ -63,7 +63,7 @@ pub(crate) async fn run(settings: &Settings) {
     let mut system = ManuallyDrop::new(System::start(setup, settings, &dir).await);
     let mut steps = Vec::new();
     for fault in faults {
-        steps.push(step(&mut system, fault, settings.clients, Seed::of(rng.random())).await);
+        steps.push(step(&mut system, fault, settings.rate, Seed::of(rng.random())).await);
     }
     let outcome = check_round(&system, steps, &dir).await;
     let outcome = serde_json::to_string(&outcome).expect("it has only plain values");
@@ -75,7 +75,7 @@ pub(crate) fn outage(rng: &mut SmallRng) -> Duration {
     Duration::from_millis(rng.random_range(2_000..8_000))
 }
 
-async fn step(system: &mut System, fault: Fault, clients: u32, seed: Seed) -> Step {
+async fn step(system: &mut System, fault: Fault, rate: u32, seed: Seed) -> Step {
     note(&fault.name());
     let mut rng = seed.rng(u64::MAX);
     // The database goes back to before the applications of the clients, or to among their writes.
@@ -84,7 +84,7 @@ async fn step(system: &mut System, fault: Fault, clients: u32, seed: Seed) -> St
     if is_early {
         backup = fall_behind(system, fault).await;
     }
-    let clients = Clients::start(&system.client, clients, seed).await;
+    let clients = Clients::start(&system.client, rate, seed).await;
     sleep(MARGIN).await;
     if !is_early {
         backup = fall_behind(system, fault).await;

@@ -55,6 +55,15 @@ impl Failure {
 }
 
 impl Fault {
+    /// A round has these a second time. They destroy data, and are healed quickly.
+    const REPEATED: [Self; 5] = [
+        Self::Mysql(Failure::Killed),
+        Self::MysqlRestored,
+        Self::Rabbitmq(Failure::Killed),
+        Self::Redis(Failure::Killed),
+        Self::RedisEmptied,
+    ];
+
     pub(crate) fn all() -> Vec<Self> {
         [
             &Failure::ALL.map(Self::Mysql)[..],
@@ -129,7 +138,7 @@ impl Setup {
     pub(crate) fn faults(self, only: &[Fault], rng: &mut SmallRng) -> Vec<Fault> {
         let mut faults = only.to_vec();
         if faults.is_empty() {
-            faults = Fault::all();
+            faults = [&Fault::all()[..], &Fault::REPEATED].concat();
             faults.shuffle(rng);
         }
         // After a failover that loses nothing, there is no replay.

@@ -9,7 +9,7 @@ pub(crate) struct Settings {
     campaigns: PathBuf,
     pub(crate) minutes: u64,
     pub(crate) seed: u64,
-    pub(crate) clients: u32,
+    pub(crate) rate: u32,
     pub(crate) has_journal: bool,
     /// The faults of each round, in this order. Empty: all, in a random order.
     pub(crate) only: Vec<Fault>,
@@ -26,7 +26,7 @@ impl Settings {
             campaigns: required("DIR"),
             minutes: required("MINUTES"),
             seed: required("SEED"),
-            clients: required("CLIENTS"),
+            rate: required("RATE"),
             has_journal: journal == "on",
             only: only.split_terminator(',').map(Fault::named).collect(),
             round: optional("ROUND"),
@@ -39,8 +39,8 @@ impl Settings {
 
     /// The arguments of `make faults` that select this campaign.
     pub(crate) fn arguments(&self) -> String {
-        let (seed, clients, journal) = (self.seed, self.clients, self.journal());
-        let arguments = format!("SEED={seed} CLIENTS={clients} JOURNAL={journal}");
+        let (seed, rate, journal) = (self.seed, self.rate, self.journal());
+        let arguments = format!("SEED={seed} RATE={rate} JOURNAL={journal}");
         let only: Vec<String> = self.only.iter().map(|fault| fault.name()).collect();
         if only.is_empty() {
             arguments
@@ -51,8 +51,8 @@ impl Settings {
 
     /// The directory of this campaign.
     pub(crate) fn dir(&self) -> PathBuf {
-        let (seed, clients, journal) = (self.seed, self.clients, self.journal());
-        let name = format!("seed-{seed}-clients-{clients}-journal-{journal}");
+        let (seed, rate, journal) = (self.seed, self.rate, self.journal());
+        let name = format!("seed-{seed}-rate-{rate}-journal-{journal}");
         // The names of many faults are too long for the name of a directory.
         let position = |fault| Fault::all().iter().position(|other| other == fault);
         let only = self.only.iter().filter_map(position);

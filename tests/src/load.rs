@@ -7,6 +7,7 @@ use crate::checker::{Invocation, Operation, OperationResult, Scope};
 use crate::client::{Call, Client};
 use crate::eventually::eventually;
 use crate::response::Response;
+use futures::future::join_all;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use reqwest::Method;
@@ -15,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use tokio::time::MissedTickBehavior;
 
 /// The `Client` to use at the moment. `None` while the system is down.
 pub type CurrentClient = watch::Receiver<Option<Client>>;
@@ -119,15 +121,17 @@ impl Load {
                 app: created.string("token").to_owned(),
                 chat: None,
             };
-            for chat in 0..chats_each {
+            let (load, scope) = (&*self, &scope);
+            let created = (0..chats_each).map(async |chat| {
                 let content = format!("chat{chat} of application{application}");
-                let create = || self.create_chat(client, &scope, &content);
-                let chat = eventually(PREPARE_TIMEOUT, create, Result::is_ok)
-                    .await
-                    .ok();
-                let app = scope.app.clone();
-                self.chats.push(Scope { app, chat });
-            }
+                let create = || load.create_chat(client, scope, &content);
+                let chat = eventually(PREPARE_TIMEOUT, create, Result::is_ok).await;
+                let (app, chat) = (scope.app.clone(), chat.ok());
+                Scope { app, chat }
+            });
+            let mut chats = join_all(created).await;
+            chats.sort();
+            self.chats.extend(chats);
         }
     }
 
@@ -211,6 +215,8 @@ pub struct Writer {
     /// How long the last request took that was not aborted. The next one is aborted within this
     /// time, if at all.
     last_duration: Duration,
+    /// How long it waits before it continues after a refusal.
+    busy_pause: Duration,
     written: u64,
     /// Messages of this client that were accepted.
     messages: Vec<(Scope, u64)>,
@@ -221,6 +227,7 @@ pub struct Writer {
 impl Writer {
     pub fn new(load: Arc<Load>, current_client: CurrentClient, client: u32, rng: SmallRng) -> Self {
         Self {
+            busy_pause: BUSY_PAUSE.max(load.pause),
             load,
             current_client,
             client,
@@ -245,6 +252,20 @@ impl Writer {
             }
             if !self.load.pause.is_zero() {
                 tokio::time::sleep(self.load.pause).await;
+            }
+        }
+    }
+
+    /// Only creates messages, at most this many in each second. Clients that start together send
+    /// together. The servers then write in batches, which takes the least processor time.
+    pub async fn run_at_rate(mut self, per_second: u32) {
+        self.busy_pause = Duration::from_secs(1);
+        let mut seconds = tokio::time::interval(self.busy_pause);
+        seconds.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        while !self.load.is_over() {
+            seconds.tick().await;
+            for _ in 0..per_second {
+                self.create_message().await;
             }
         }
     }
@@ -420,7 +441,7 @@ impl Writer {
             reason,
         );
         if matches!(result, OperationResult::Fail { status: 409 | 503 }) {
-            tokio::time::sleep(BUSY_PAUSE.max(self.load.pause)).await;
+            tokio::time::sleep(self.busy_pause).await;
         }
         Some(result)
     }
