@@ -93,7 +93,7 @@ faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under
 	target=$$(realpath -m $${CARGO_TARGET_DIR:-target}); \
 	E2E_PROGRAMS=$$target/$(subst dev,debug,$(PROFILE)) FAULTS_DIR=$$target/faults/$(PROFILE) FAULTS_MINUTES=$(MINUTES) \
 		FAULTS_SEED=$(SEED) FAULTS_RATE=$(RATE) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
-		RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/scripts/lint $(TEST) --test faults -- --ignored --nocapture --exact campaign
+		RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/scripts/lint $(TEST) --profile $(PROFILE) --test faults -- --ignored --nocapture --exact campaign
 
 check: fmt lint no-drivers ## format, lints, and what the programs may link
 

@@ -23,6 +23,8 @@ const NEW_CHATS: f64 = 0.02;
 const PAUSE: Duration = Duration::from_millis(250);
 /// The messages a second of each client that only creates messages.
 const RATE_EACH: u32 = 2;
+/// After so many it stops, because a new replica takes long to catch up under load.
+const MESSAGES_EACH: usize = 48;
 /// Time for all clients to learn the results of their creates, once the fault has ended.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -55,7 +57,7 @@ impl Clients {
             if client < CLIENTS {
                 tokio::spawn(writer.run())
             } else {
-                tokio::spawn(writer.run_at_rate(RATE_EACH))
+                tokio::spawn(writer.run_at_rate(RATE_EACH, MESSAGES_EACH))
             }
         });
         let tokens: BTreeSet<&str> = load.chats.iter().map(|chat| chat.app.as_str()).collect();

@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use std::time::{Duration, Instant};
 use testkit::eventually::eventually;
 use testkit::private_server::PrivateServer;
-use testkit::replicated::redis::{RedisCluster, RedisSentinel, send};
+use testkit::replicated::redis::{RedisCluster, RedisSentinel, run, send};
 use tokio::time::sleep;
 
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -57,10 +57,22 @@ pub(crate) async fn empty(system: &System) -> Effects {
 impl Redis {
     pub(crate) async fn start(setup: Setup) -> Option<Self> {
         if setup.has_redis_cluster {
-            RedisCluster::start().await.map(Self::Cluster)
-        } else {
-            RedisSentinel::start().await.map(Self::Sentinel)
+            return RedisCluster::start().await.map(Self::Cluster);
         }
+        let group = RedisSentinel::start().await?;
+        // Otherwise an old primary that returns stays one for 20 s.
+        let periods = [
+            "SENTINEL",
+            "DEBUG",
+            "INFO-PERIOD",
+            "1000",
+            "PUBLISH-PERIOD",
+            "1000",
+        ];
+        for sentinel in &group.sentinels {
+            run(sentinel, &periods).await;
+        }
+        Some(Self::Sentinel(group))
     }
 
     pub(crate) fn url(&self) -> String {

@@ -56,11 +56,13 @@ impl Failure {
 
 impl Fault {
     /// A round has these a second time. They destroy data, and are healed quickly.
-    const REPEATED: [Self; 5] = [
+    const REPEATED: [Self; 7] = [
         Self::Mysql(Failure::Killed),
         Self::MysqlRestored,
         Self::Rabbitmq(Failure::Killed),
         Self::Redis(Failure::Killed),
+        Self::Redis(Failure::Suspended),
+        Self::Redis(Failure::CutFromPeers),
         Self::RedisEmptied,
     ];
 

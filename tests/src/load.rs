@@ -256,13 +256,13 @@ impl Writer {
         }
     }
 
-    /// Only creates messages, at most this many in each second. Clients that start together send
-    /// together. The servers then write in batches, which takes the least processor time.
-    pub async fn run_at_rate(mut self, per_second: u32) {
+    /// Only creates messages: `per_second` in each second, until there are `total`. Clients that start
+    /// together send together. The servers then write in batches, which takes less processor time.
+    pub async fn run_at_rate(mut self, per_second: u32, total: usize) {
         self.busy_pause = Duration::from_secs(1);
         let mut seconds = tokio::time::interval(self.busy_pause);
         seconds.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        while !self.load.is_over() {
+        while !self.load.is_over() && self.messages.len() < total {
             seconds.tick().await;
             for _ in 0..per_second {
                 self.create_message().await;
