@@ -61,7 +61,12 @@ fn resume(settings: &Settings) -> Vec<RoundResult> {
         let appending = File::options().create(true).append(true).open(&file);
         let appended = appending.and_then(|mut file| file.write_all(line.as_bytes()));
         appended.expect("the results can be written");
+        // The next round would probably end in the same way.
+        let has_crashed = result.outcome.faults.is_empty();
         results.push(result);
+        if has_crashed {
+            break;
+        }
     }
     results
 }
