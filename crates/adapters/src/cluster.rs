@@ -192,8 +192,8 @@ impl Cluster {
             Probe::new("mysql", servers, move || {
                 let store = store.clone();
                 async move {
-                    store.schema_ready().await?;
                     store.check_writable().await?;
+                    store.schema_ready().await?;
                     store.system_id().await.map(drop)
                 }
             }),

@@ -98,6 +98,10 @@ impl Server {
 impl SqlStore {
     /// `Unavailable` if the server is read-only.
     pub async fn check_writable(&self) -> Result<()> {
+        // The pool would say only after seconds why it gets no first connection.
+        if self.identity().get().is_err() {
+            self.backend.probe().await?;
+        }
         let row = self.fetch_optional(SELECT_SERVER, ()).await?;
         let row = row.ok_or_else(|| Error::internal("a SELECT without a table returned no row"))?;
         let checked = decode(&row)?.check_writable();
