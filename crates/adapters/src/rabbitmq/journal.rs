@@ -119,16 +119,15 @@ impl Journal for RabbitJournal {
         arguments.insert(OFFSET.into(), start);
         let subscribing = async {
             let connection = inner.consuming().wait_for_connection().await;
-            let channel = Closing(connection.create_channel().await?);
+            let channel = connection.create_channel().await?;
+            let mut closing = Closing(channel.clone(), None);
             channel
-                .0
                 .basic_qos(PREFETCH, BasicQosOptions::default())
                 .await?;
             let options = BasicConsumeOptions::default();
-            let consumer = channel
-                .0
-                .basic_consume(JOURNAL.into(), "".into(), options, arguments);
-            Ok((consumer.await?, channel))
+            let consumer = channel.basic_consume(JOURNAL.into(), "".into(), options, arguments);
+            let consumer = closing.1.insert(consumer.await?).clone();
+            Ok((consumer, closing))
         };
         let (consumer, channel) = answered(inner, subscribing).await?;
         Ok(Box::new(Reader {
@@ -167,14 +166,18 @@ async fn answered<T>(inner: &Inner, answer: impl Future<Output = lapin::Result<T
     Err(inner.unavailable(format!("{JOURNAL} cannot be read: {why}")))
 }
 
-/// Closes its channel when it is dropped.
-struct Closing(Channel);
+/// Closes its channel when it is dropped, and keeps the consumer until then. The last clone of a
+/// consumer sends a cancel, and if that follows the close, the broker ends the whole connection.
+struct Closing(Channel, Option<Consumer>);
 
 impl Drop for Closing {
     fn drop(&mut self) {
-        let channel = self.0.clone();
-        // A failure means that the channel is closed already.
-        tokio::spawn(async move { channel.close(200, "done".into()).await.ok() });
+        let (channel, consumer) = (self.0.clone(), self.1.take());
+        tokio::spawn(async move {
+            // A failure means that the channel is closed already.
+            channel.close(200, "done".into()).await.ok();
+            drop(consumer);
+        });
     }
 }
 
