@@ -101,11 +101,18 @@ impl Endpoint {
 }
 
 /// Fails if the user or the password in a URL contains a character that has to be percent-encoded.
-/// Otherwise a part of the password would be taken for the host.
+/// Otherwise a part of the password would be taken for the host. Also fails for a list of URLs.
 pub fn check_credentials(url: &str) -> Result<(), &'static str> {
     let rest = url.split_once("://").map_or("", |(_, rest)| rest);
     let end = rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(end);
+    let before_query = rest.split('?').next().unwrap_or_default();
+    let has_second_path = |(_, after): (&str, &str)| after.contains('/');
+    let (_, only_path) = before_query.split_once('/').unwrap_or_default();
+    if before_query.contains("://") || only_path.split_once(',').is_some_and(has_second_path) {
+        return Err("contains several URLs: write one, with all hosts, such as \
+                    SCHEME://USER:PASSWORD@FIRST:PORT,SECOND:PORT/PATH");
+    }
     let credentials = authority.rsplit_once('@').map_or("", |(text, _)| text);
     let is_encoded = |text: &str| {
         let digits = text.as_bytes().get(..2);
@@ -336,5 +343,13 @@ mod tests {
             }
         }
         assert!(check_credentials("redis://127.0.0.1:6379").is_ok());
+    }
+
+    #[test]
+    fn a_list_of_urls_is_refused_with_the_right_form() {
+        for url in ["a://u:p@a/v,a://u:p@b/v", "a://a,a://b", "a://u:p@a/v,b/v"] {
+            assert!(check_credentials(url).unwrap_err().contains("several URLs"));
+        }
+        assert!(check_credentials("a://u:p@a,b/v,w?x=a://b,c/d").is_ok());
     }
 }
