@@ -275,6 +275,11 @@ async fn with_the_journal_everything_comes_back_by_itself_or_up_to_a_chosen_time
     client.wait_until_deleted(&chat).await;
     let until = until.to_rfc3339();
     let command = ["migrate", "--after-restore", "--replay-until", &until];
+    let (code, _, log) = cluster.exit_code_of(&command, &[]).await;
+    assert!(
+        code == Some(1) && log.contains("workers are running"),
+        "{log}"
+    );
     let client = restore(&mut cluster, &client, &command).await;
     assert_eq!(contents(&client, &applications).await, before);
     assert!(send(&client, &messages, 1).await > newest);

@@ -26,6 +26,9 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
         )
     };
     if arguments.new_system_id {
+        if migrated.before == 0 {
+            bail!("--new-system-id is for a copy, but the database was empty: load the copy first");
+        }
         let SeparatedCopy {
             previous,
             id,
@@ -49,7 +52,7 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
             None => "start the workers, then the API, and run `chat-worker reindex`",
         };
         text.push_str(&format!(
-            "{scopes} number sequences now continue {by} higher. `../gaps` lists the skipped numbers as `block_lost`.\n\
+            "{scopes} number sequences now continue at least {by} higher. `../gaps` will list the skipped numbers as `block_lost`.\n\
              Keys that were revoked and members that were removed since the backup are back: revoke and remove them again.\n\
              Next: {next}.\n"
         ));
@@ -64,6 +67,12 @@ async fn omit_after(servers: &Servers, until: Millis) -> Result<()> {
         bail!("--replay-until needs the journal, but CHAT_JOURNAL is off");
     };
     cluster.queue.check().await?;
+    if cluster.queue.has_consumers().await? {
+        bail!(
+            "--replay-until changes the journal for good, but workers are running: stop them \
+             first, and never try it on a copy that has the virtual host of the original"
+        );
+    }
     journal::omit_after(ports, until, clock::now()).await?;
     Ok(cluster.discard_derived_data().await?)
 }

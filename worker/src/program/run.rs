@@ -169,6 +169,9 @@ pub(crate) async fn topology(cluster: &Cluster, arguments: TopologyArguments) ->
         discarded.with_context(|| {
             format!("the keys in Redis and the indices with {previous} in their names must be deleted by hand")
         })?;
+        process::print(&format!(
+            "The keys in Redis and the search indices of {previous} were deleted.\n"
+        ))?;
     }
     cluster.queue.declare().await?;
     retry(|| cluster.index.ensure()).await?;

@@ -1,4 +1,5 @@
-//! Gives a virtual host to this system, after the database of its owner was lost.
+//! Gives a virtual host to this system, after the database of its owner was lost, and checks that
+//! no worker uses it.
 
 use super::RabbitQueue;
 use super::connection::describe;
@@ -18,15 +19,29 @@ impl RabbitQueue {
     /// `previous` still consume its queues.
     pub async fn take_over_from(&self, previous: SystemId) -> Result<bool> {
         let system = self.inner.broker.identity.get()?;
+        let take = async |connection: &Connection| take_over(connection, previous, system).await;
+        let taken = self.on_new_connection(take).await?;
+        taken.map_err(|refusal| Error::invalid("virtual host", refusal))
+    }
+
+    /// Whether any worker consumes a queue of the virtual host.
+    pub async fn has_consumers(&self) -> Result<bool> {
+        self.on_new_connection(has_consumers).await
+    }
+
+    /// The connection does not mark the virtual host.
+    async fn on_new_connection<T>(
+        &self,
+        work: impl AsyncFnOnce(&Connection) -> lapin::Result<T>,
+    ) -> Result<T> {
         let mut broker = self.inner.broker.clone();
-        let connected = broker.connect("chatsystem taking over").await;
+        let connected = broker.connect("chatsystem administering").await;
         let (connection, socket) = connected.map_err(|why| self.inner.unavailable(why))?;
-        let taken = take_over(&connection, previous, system).await;
+        let done = work(&connection).await;
         // A failure means that the connection has ended already.
         let _ = connection.close(200, "done".into()).await;
         socket.shut();
-        let taken = taken.map_err(|error| self.inner.unavailable(describe(&error)))?;
-        taken.map_err(|refusal| Error::invalid("virtual host", refusal))
+        done.map_err(|error| self.inner.unavailable(describe(&error)))
     }
 }
 
