@@ -256,8 +256,8 @@ impl Writer {
         }
     }
 
-    /// Only creates messages: `per_second` in each second, until there are `total`. Clients that start
-    /// together send together. The servers then write in batches, which takes less processor time.
+    /// Only creates messages: `per_second` in each second, until there are `total`. Clients that
+    /// start together send together, so the servers can write in batches.
     pub async fn run_at_rate(mut self, per_second: u32, total: usize) {
         self.busy_pause = Duration::from_secs(1);
         let mut seconds = tokio::time::interval(self.busy_pause);

@@ -45,7 +45,7 @@ fn quota_columns() -> String {
     format!("a.quota_messages, a.quota_bytes, {n}, {bytes}")
 }
 
-/// Rises with each change, whatever the clocks say, because a replay keeps the row with the highest.
+/// Rises with each change, whatever the clocks say, because a replay keeps the highest.
 const UPDATED_AT: &str = "updated_at = CASE WHEN updated_at < ? THEN ? ELSE updated_at + 1 END";
 
 #[async_trait]
