@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// The messages a second of each client that only creates messages.
 const RATE_EACH: u32 = 2;
 /// After so many it stops, because a new replica takes long to catch up under load.
-const MESSAGES_EACH: usize = 48;
+const MESSAGES_EACH: usize = 72;
 /// Time for all clients to learn the results of their creates, once the fault has ended.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 
