@@ -32,7 +32,8 @@ impl Omissions {
         self.0.iter().any(omits)
     }
 
-    /// Logs an error if the database contains what is omitted.
+    /// Logs an error if the database contains what is omitted. The cursor is no sign of that,
+    /// because an interrupted replay has moved it past omitted entries.
     pub(super) async fn report_if_stored(&self, ports: &JournalPorts) -> Result<()> {
         let Some(after) = self.0.iter().map(|(_, after)| *after).min() else {
             return Ok(());
@@ -65,9 +66,11 @@ pub async fn omit_after(ports: &JournalPorts, after: Millis, now: Millis) -> Res
         );
     }
     let status = ports.commits.status().await?;
-    // During a replay, only the cursor moves.
-    let reached = status.cursor.map(|cursor| cursor.written_at);
-    let reached = reached.unwrap_or(status.checked_through);
+    // During a replay, only the cursor moves. Its time may be that of a clock that is behind.
+    let checked = status.checked_through;
+    let reached = status
+        .cursor
+        .map_or(checked, |it| it.written_at.max(checked));
     if reached > after {
         let reached = reached.to_rfc3339();
         return invalid(

@@ -339,11 +339,16 @@ async fn what_is_omitted_stays_so_after_another_restore() {
             .contains("restore an earlier backup")
     );
 
-    // A replay that has passed that time, but has not ended.
-    let unfinished = "UPDATE journal_cursor SET checked_through = 0";
-    system.database.execute(unfinished.to_owned()).await;
-    let too_late = journal::omit_after(&system.ports, until, clock::now()).await;
-    assert!(too_late.is_err());
+    let late = until.get() + 1;
+    // A replay that has passed that time but has not ended, and a cursor from a slow clock.
+    for (checked_through, written_at) in [(0, late), (late, 1)] {
+        let sql = format!(
+            "UPDATE journal_cursor SET checked_through = {checked_through}, written_at = {written_at}"
+        );
+        system.database.execute(sql).await;
+        let too_late = journal::omit_after(&system.ports, until, clock::now()).await;
+        assert!(too_late.is_err());
+    }
 
     go_back(&system.database).await;
     journal::omit_after(&system.ports, until, clock::now())
