@@ -24,7 +24,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::{Api, Client, Resource, ResourceExt};
-use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, check_credentials, complete_url, join_url};
+use model::endpoint::{MANAGEMENT_URL_PARTS, URL_PARTS, check_syntax, complete_url, join_url};
 use queues::ManagementApi;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -97,7 +97,7 @@ fn secret_facts(secret: &Secret) -> SecretFacts {
     let data = || secret.data.iter().flatten();
     let url_problem = |value: &ByteString| {
         let text = std::str::from_utf8(&value.0).unwrap_or_default();
-        check_credentials(text).err()
+        check_syntax(text).err()
     };
     SecretFacts {
         checksums: data()

@@ -100,12 +100,14 @@ impl Endpoint {
     }
 }
 
-/// Fails if the user or the password in a URL contains a character that has to be percent-encoded.
-/// Otherwise a part of the password would be taken for the host. Also fails for a list of URLs.
-pub fn check_credentials(url: &str) -> Result<(), &'static str> {
+/// Fails for the mistakes by which a part of a URL would be taken for another one.
+pub fn check_syntax(url: &str) -> Result<(), &'static str> {
     let rest = url.split_once("://").map_or("", |(_, rest)| rest);
-    let end = rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len());
-    let (authority, path) = rest.split_at(end);
+    check_single(rest).and_then(|()| check_credentials(rest))
+}
+
+/// Fails if further URLs follow. `rest` is the text after the first scheme.
+fn check_single(rest: &str) -> Result<(), &'static str> {
     let before_query = rest.split('?').next().unwrap_or_default();
     let has_second_path = |(_, after): (&str, &str)| after.contains('/');
     let (_, only_path) = before_query.split_once('/').unwrap_or_default();
@@ -113,6 +115,13 @@ pub fn check_credentials(url: &str) -> Result<(), &'static str> {
         return Err("contains several URLs: write one, with all hosts, such as \
                     SCHEME://USER:PASSWORD@FIRST:PORT,SECOND:PORT/PATH");
     }
+    Ok(())
+}
+
+/// Fails if the user or the password contains a character that has to be percent-encoded.
+fn check_credentials(rest: &str) -> Result<(), &'static str> {
+    let end = rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len());
+    let (authority, path) = rest.split_at(end);
     let credentials = authority.rsplit_once('@').map_or("", |(text, _)| text);
     let is_encoded = |text: &str| {
         let digits = text.as_bytes().get(..2);
@@ -293,7 +302,7 @@ mod tests {
             };
             let joined = join_url(part).unwrap();
             assert_eq!(complete_url(&joined, "mysql", 3306), url);
-            assert!(check_credentials(url).is_ok());
+            assert!(check_syntax(url).is_ok());
         }
         assert_eq!(join_url(|_| None), None);
         assert_eq!(complete_url("amqps://a", "mysql", 3306), "amqps://a");
@@ -339,17 +348,17 @@ mod tests {
         ] {
             for path in ["", "/chat?x=y"] {
                 let url = format!("mysql://chat:{password}@db:3306{path}");
-                assert_eq!(check_credentials(&url).is_ok(), is_valid, "{url}");
+                assert_eq!(check_syntax(&url).is_ok(), is_valid, "{url}");
             }
         }
-        assert!(check_credentials("redis://127.0.0.1:6379").is_ok());
+        assert!(check_syntax("redis://127.0.0.1:6379").is_ok());
     }
 
     #[test]
     fn a_list_of_urls_is_refused_with_the_right_form() {
         for url in ["a://u:p@a/v,a://u:p@b/v", "a://a,a://b", "a://u:p@a/v,b/v"] {
-            assert!(check_credentials(url).unwrap_err().contains("several URLs"));
+            assert!(check_syntax(url).unwrap_err().contains("several URLs"));
         }
-        assert!(check_credentials("a://u:p@a,b/v,w?x=a://b,c/d").is_ok());
+        assert!(check_syntax("a://u:p@a,b/v,w?x=a://b,c/d").is_ok());
     }
 }

@@ -7,7 +7,7 @@ use crate::sample::{self, COLUMNS, Progress, Sample, queue_metrics};
 use crate::scaling::QueueMetrics;
 use futures::future::select_ok;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use model::endpoint::{check_credentials, urls_of_hosts};
+use model::endpoint::{check_syntax, urls_of_hosts};
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Response, StatusCode, Url, redirect};
 use std::collections::{BTreeMap, HashMap};
@@ -228,7 +228,7 @@ fn queues_urls(api: &ManagementApi) -> Result<Vec<Url>, Failure> {
         ("managementURLSecretRef", &api.url),
         ("urlSecretRef", &api.broker_url),
     ] {
-        check_credentials(url).map_err(|problem| {
+        check_syntax(url).map_err(|problem| {
             let text = format!("spec.rabbitmq.{field}: the URL {problem}");
             Failure::new("AddressInvalid", text)
         })?;

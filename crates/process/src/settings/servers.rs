@@ -5,7 +5,7 @@ use super::{InvalidSettings, Switch, invalid, problem};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum, value_parser};
 use model::endpoint::{
-    Endpoint, JournalLimits, Numbering, Servers, Trust, check_credentials, complete_url,
+    Endpoint, JournalLimits, Numbering, Servers, Trust, check_syntax, complete_url,
 };
 use secrecy::{ExposeSecret, SecretString};
 use std::fmt;
@@ -230,7 +230,7 @@ impl ServerSettings {
 /// `tls` is the scheme of connections with TLS. Errors do not contain the URL, because it includes
 /// a password.
 fn check_url(url: &str, tls: &str, server: Server, may_be_plain: bool) -> Result<(), String> {
-    check_credentials(url)?;
+    check_syntax(url)?;
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let host = authority.rsplit('@').next().unwrap_or_default();
