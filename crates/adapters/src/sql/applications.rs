@@ -7,6 +7,7 @@ use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
+use model::journal::ApplicationRow;
 use model::{
     AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, State, TenantId, Token, Usage,
 };
@@ -16,6 +17,20 @@ use ports::{
 };
 use sqlx::any::AnyRow;
 
+/// In the order of the fields of `ApplicationRow`.
+pub(super) const COLUMNS: [&str; 11] = [
+    "app_id",
+    "token",
+    "name",
+    "quota_messages",
+    "quota_bytes",
+    "idem_salt",
+    "idem_key",
+    "idem_fingerprint",
+    "state",
+    "created_at",
+    "updated_at",
+];
 /// Selects the columns that `key_record` reads.
 pub(super) const SELECT_KEYS: &str =
     "SELECT key_id, hash, access, created_at, expires_at, revoked_at FROM api_keys";
@@ -220,31 +235,43 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<A
             return earlier_creation(&row).map(|(creation, app)| (creation, Some(app)));
         }
     }
-    let columns = [
-        "app_id",
-        "token",
-        "name",
-        "idem_salt",
-        "idem_key",
-        "idem_fingerprint",
-        "state",
-        "created_at",
-        "updated_at",
-    ];
-    let (idem_key, fingerprint) = new.idem_key.clone().unzip();
-    let idempotency = (new.idem_salt, idem_key, fingerprint);
-    let values = (
-        new.app,
-        new.token,
-        &new.name,
-        idempotency,
-        LIVE,
-        new.key.created_at,
-        new.key.created_at,
-    );
-    tx.run(insert("applications", &columns, 1), values).await?;
-    insert_key(tx, new.app, &new.key).await?;
+    let (idem_key, idem_fingerprint) = new.idem_key.clone().unzip();
+    let row = ApplicationRow {
+        app: new.app,
+        token: new.token,
+        name: Some(new.name.clone()),
+        quota: Quota::default(),
+        idem_salt: new.idem_salt,
+        idem_key,
+        idem_fingerprint,
+        state: State::Live,
+        created_at: new.key.created_at,
+        updated_at: new.key.created_at,
+        first_key: Some(new.key.clone()),
+    };
+    insert_application(tx, &row).await?;
     Ok((Creation::Created, Some(new.app)))
+}
+
+pub(super) async fn insert_application(tx: &mut Tx, row: &ApplicationRow) -> Result<()> {
+    let name = row.name.as_ref().map_or("", Name::as_str);
+    let quota = (row.quota.messages, row.quota.bytes);
+    let idempotency = (row.idem_salt, &row.idem_key, row.idem_fingerprint);
+    let times = (row.created_at, row.updated_at);
+    let values = (
+        row.app,
+        row.token,
+        name,
+        quota,
+        idempotency,
+        row.state,
+        times,
+    );
+    tx.run(insert("applications", &COLUMNS, 1), values).await?;
+    match &row.first_key {
+        Some(key) => insert_key(tx, row.app, key).await,
+        None => Ok(()),
+    }
 }
 
 /// Locks the row of an application until the transaction ends; returns whether the application is
@@ -275,7 +302,7 @@ async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> 
     Ok(true)
 }
 
-pub(super) async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
+async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
     let KeyRecord {
         id,
         hash,

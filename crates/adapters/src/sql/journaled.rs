@@ -1,8 +1,7 @@
 //! Journals what is written to the database without a command: applications, and blocks of numbers.
 
-use super::applications::{SELECT_KEYS, insert_key, key_record};
+use super::applications::{COLUMNS, SELECT_KEYS, insert_application, key_record};
 use super::decode::{ColumnReader, LIVE, damaged};
-use super::statement::insert;
 use super::{SqlStore, Tx};
 use backon::Retryable;
 use model::error::{Error, Result};
@@ -78,21 +77,6 @@ impl SqlStore {
     }
 }
 
-/// In the order of the fields of `ApplicationRow`.
-const COLUMNS: [&str; 11] = [
-    "app_id",
-    "token",
-    "name",
-    "quota_messages",
-    "quota_bytes",
-    "idem_salt",
-    "idem_key",
-    "idem_fingerprint",
-    "state",
-    "created_at",
-    "updated_at",
-];
-
 async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
     let sql = format!(
         "SELECT {} FROM applications WHERE app_id = ?",
@@ -155,15 +139,9 @@ pub(super) async fn restore_application(tx: &mut Tx, row: &ApplicationRow) -> Re
     // A retry may have created another application with the same key while this one was lost.
     let sql = format!("SELECT app_id FROM applications WHERE idem_key = ?{lock}");
     let is_taken = tx.fetch_optional(sql, &row.idem_key).await?.is_some();
-    let idempotency = (
-        row.idem_key.clone().filter(|_| !is_taken),
-        row.idem_fingerprint,
-    );
-    let times = (row.created_at, row.updated_at);
-    let values = (row.app, row.token, changing, idempotency, row.state, times);
-    tx.run(insert("applications", &COLUMNS, 1), values).await?;
-    match &row.first_key {
-        Some(key) => insert_key(tx, row.app, key).await,
-        None => Ok(()),
-    }
+    let row = ApplicationRow {
+        idem_key: row.idem_key.clone().filter(|_| !is_taken),
+        ..row.clone()
+    };
+    insert_application(tx, &row).await
 }
