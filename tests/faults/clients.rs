@@ -18,7 +18,6 @@ use tokio::time::timeout;
 const APPLICATIONS: usize = 3;
 /// So many that most stay below 1,000 messages, which one search can return.
 const CHATS_EACH: usize = 16;
-const NEW_CHATS: f64 = 0.02;
 /// The pause of each client that also edits, deletes and reads.
 const PAUSE: Duration = Duration::from_millis(250);
 /// The messages a second of each client that only creates messages.
@@ -46,8 +45,7 @@ pub(crate) struct Recording {
 impl Clients {
     /// `rate`: the messages a second of those clients that do nothing else.
     pub(crate) async fn start(client: &Client, rate: u32, seed: Seed) -> Self {
-        let load = Load::new(u64::MAX).with_pause(PAUSE);
-        let mut load = load.with_new_chats(NEW_CHATS);
+        let mut load = Load::new(u64::MAX).with_pause(PAUSE);
         load.prepare(client, APPLICATIONS, CHATS_EACH).await;
         let load = Arc::new(load);
         let (current_client, receiver) = watch::channel(Some(client.clone()));

@@ -21,6 +21,9 @@ use tokio::time::MissedTickBehavior;
 /// The `Client` to use at the moment. `None` while the system is down.
 pub type CurrentClient = watch::Receiver<Option<Client>>;
 
+/// The fraction of requests that create a chat.
+const NEW_CHATS: f64 = 0.02;
+
 /// The state that all clients share.
 pub struct Load {
     /// The chats that the clients write to, created by `prepare`.
@@ -31,8 +34,6 @@ pub struct Load {
     hang_ups: f64,
     /// How long each client waits between two requests.
     pause: Duration,
-    /// The fraction of requests that create a chat.
-    new_chats: f64,
     alone: bool,
     ended: AtomicBool,
     accepted: AtomicU64,
@@ -48,7 +49,6 @@ impl Load {
             target,
             hang_ups: 0.0,
             pause: Duration::ZERO,
-            new_chats: 0.02,
             alone: false,
             ended: AtomicBool::new(false),
             accepted: AtomicU64::new(0),
@@ -67,11 +67,6 @@ impl Load {
     /// time.
     pub fn with_pause(self, pause: Duration) -> Self {
         Self { pause, ..self }
-    }
-
-    /// This fraction of the requests creates a chat. Each chat takes several requests to check.
-    pub fn with_new_chats(self, new_chats: f64) -> Self {
-        Self { new_chats, ..self }
     }
 
     /// No other test has writers meanwhile. This is for tests in which no request may time out.
@@ -243,7 +238,7 @@ impl Writer {
     pub async fn run(mut self) {
         while !self.load.is_over() {
             match self.rng.random_range(0..100) {
-                _ if self.rng.random_bool(self.load.new_chats) => self.create_chat().await,
+                _ if self.rng.random_bool(NEW_CHATS) => self.create_chat().await,
                 0..72 => self.create_message().await,
                 72..80 => self.edit().await,
                 80..84 => self.delete().await,
