@@ -127,6 +127,8 @@ async fn a_backup_made_under_load_contains_every_accepted_message_and_reuses_no_
     std::fs::create_dir(&restored).unwrap();
     std::fs::rename(&file, restored.join("chat.db")).unwrap();
     let copy = Program::start(&restored).await;
+    let log = copy.log();
+    assert!(log.contains("revoked keys and removed members"), "{log}");
     let client = client.at(&copy.addresses);
     check_that_copy_contains_creates(&client, &before).await;
     for (scope, highest) in highest_numbers(&history) {

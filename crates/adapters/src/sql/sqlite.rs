@@ -119,7 +119,11 @@ impl SqlStore {
     async fn raise_sequences_after_restore(&self) -> Result<()> {
         let raised = self.write(raise_sequences_of_backup).await?;
         if let Some(RaisedSequences { scopes, by }) = raised {
-            tracing::warn!(scopes, by, "started from a backup: numbers continue higher");
+            tracing::warn!(
+                scopes,
+                by,
+                "started from a backup: numbers continue higher. Keys, members and webhooks are as they were then: revoked keys and removed members are back, so revoke and remove them again"
+            );
         }
         Ok(())
     }
