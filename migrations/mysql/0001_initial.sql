@@ -1,5 +1,6 @@
 -- The same tables as in migrations/sqlite, in the words of MySQL 8 and MariaDB 10.6. Tokens, keys and
--- scopes are ascii_bin, text is utf8mb4_bin: no two different strings are equal. state: 0 live, 1 deleted. Times are
+-- scopes are ascii_bin, text is utf8mb4_bin. That pads the shorter text with spaces, so text that statements compare has a
+-- collation without padding, which each server names differently. state: 0 live, 1 deleted. Times are
 -- milliseconds since 1970. A row of chats or messages without a uid is a stub: something about it came
 -- before its create. A row of messages with alias_of is a second number of the message with that number.
 --
@@ -69,7 +70,7 @@ CREATE TABLE IF NOT EXISTS messages (
     alias_of BIGINT,
     uid BINARY(16) UNIQUE,
     fingerprint BINARY(16),
-    author VARCHAR(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
+    author VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
     content MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     content_rev BIGINT NOT NULL,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
@@ -121,7 +122,7 @@ CREATE TABLE IF NOT EXISTS count_ledger (
 -- The users who can read and write a chat. since is the position in the log at which the user joined.
 CREATE TABLE IF NOT EXISTS members (
     app_id BIGINT NOT NULL,
-    user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
+    user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
     chat_number BIGINT NOT NULL,
     since BIGINT NOT NULL,
     read_through BIGINT NOT NULL,

@@ -224,3 +224,35 @@ pub(crate) async fn the_chats_of_a_user_are_listed_page_by_page(store: Store) {
     assert_eq!(numbers, [1, 3, 5]);
     assert_eq!(chats(&tenant, "bob", 0, 2).await.data, []);
 }
+
+/// MySQL's usual collations pad the shorter text with spaces, ignore case, or equate characters.
+pub(crate) async fn names_are_compared_as_bytes(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    let mut names = [
+        "\u{1}mallory",
+        "ada",
+        "ada\u{1}",
+        "Ada",
+        "\u{e1}da",
+        "a\u{301}da",
+        "\u{ff5e}",
+        "\u{1f600}",
+        "\u{1f601}",
+    ];
+    for name in names {
+        join(&tenant, 1, name).await;
+    }
+    let (mut listed, mut after) = (Vec::new(), None);
+    for _ in names {
+        let page = store
+            .members
+            .members(tenant.id, number(1), after.as_ref(), 1);
+        let page = page.await.expect("members");
+        listed.extend(page.data.into_iter().map(|it| String::from(it.user)));
+        after = page.next;
+    }
+    names.sort_unstable();
+    assert_eq!(listed, names);
+    write(&tenant, 1, Some("ada ")).await;
+    assert_eq!(chats(&tenant, "ada", 0, 1).await.data[0].unread, 1);
+}

@@ -14,7 +14,7 @@ use std::fmt;
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Servers")]
 pub struct ServerSettings {
-    /// The database: MySQL 8.0 or later, or MariaDB 10.6 or later. Required. If several of its
+    /// The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later. Required. If several of its
     /// nodes accept writes, the address must lead to only one of them, because each node has its
     /// own locks.
     #[arg(long = "mysql-url-file", env = "CHAT_MYSQL_URL_FILE", value_name = "PATH",
