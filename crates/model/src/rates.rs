@@ -69,7 +69,13 @@ impl Rate {
 /// verdict and the new tat; a refused request leaves the bucket as it was.
 pub fn take(tat_us: i64, rate: Rate, now: Millis) -> (Verdict, i64) {
     let now_us = now.get() * 1_000;
-    let before = tat_us.max(now_us);
+    // No request fills a bucket so far: the clock was set back.
+    let is_from_future = tat_us - now_us > 2 * rate.capacity_us();
+    let before = if is_from_future {
+        now_us
+    } else {
+        tat_us.max(now_us)
+    };
     let after = before + rate.interval_us;
     let allowed = after - now_us <= rate.capacity_us();
     let tat = if allowed { after } else { before };
@@ -216,9 +222,10 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_steps_back_allows_no_more_requests() {
+    fn a_clock_that_is_set_back_delays_requests_by_seconds_at_most() {
         let (_, tat) = allowed(0, rate(2), START, 4);
-        assert!(!take(tat, rate(2), START.plus(-60_000)).0.allowed);
+        let wait = |step_ms| take(tat, rate(2), START.plus(step_ms)).0.retry_after_ms;
+        assert_eq!([0, -2_000, -3_600_000].map(wait), [500, 2_500, 0]);
     }
 
     #[test]

@@ -131,3 +131,10 @@ pub(crate) async fn concurrent_requests_share_one_burst(limiter: Arc<dyn Limiter
         .filter(|allowed| matches!(allowed, Ok(true)));
     assert_eq!(allowed.count() as u64, rate().burst());
 }
+
+pub(crate) async fn a_clock_that_is_set_back_refuses_no_request(limiter: Arc<dyn Limiter>) {
+    let bucket = new_bucket();
+    exhaust(&*limiter, &bucket, NOW).await;
+    let (allowed, _) = exhaust(&*limiter, &bucket, NOW.plus(-3_600_000)).await;
+    assert_eq!(allowed, rate().burst());
+}

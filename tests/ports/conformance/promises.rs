@@ -93,6 +93,7 @@ macro_rules! promises_of_the_store {
             a_webhook_is_due_while_changes_or_a_test_wait_for_it,
             a_webhook_has_one_lease_at_a_time,
             a_result_is_stored_only_while_its_lease_lasts,
+            a_clock_that_is_set_back_does_not_stop_a_webhook,
             an_application_has_at_most_as_many_webhooks_as_allowed,
             a_tenant_cannot_change_the_webhooks_of_another,
         );
@@ -268,6 +269,7 @@ macro_rules! promises_of_limiter {
             a_full_burst_is_allowed_again_after_the_returned_reset_time,
             the_average_rate_equals_the_limit,
             one_bucket_does_not_limit_another,
+            a_clock_that_is_set_back_refuses_no_request,
             concurrent_requests_share_one_burst,
         );
     };

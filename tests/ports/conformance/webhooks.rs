@@ -68,7 +68,6 @@ async fn lease(tenant: &Tenant, now: Millis) -> Option<LeasedWebhook> {
 
 pub(crate) async fn a_webhook_is_due_while_changes_or_a_test_wait_for_it(store: Store) {
     let (tenant, webhook) = tenant_with_webhook(&store).await;
-    assert!(lease(&tenant, NOW.plus(-1)).await.is_none());
     let leased = lease(&tenant, NOW).await.expect("the chat is new");
     assert_eq!(leased.webhook, webhook);
     assert_eq!(leased.secrets, [secret(1)]);
@@ -192,4 +191,22 @@ pub(crate) async fn a_tenant_cannot_change_the_webhooks_of_another(store: Store)
     assert!(!change(&other, webhook.id, &[WebhookChange::Enabled(false)]).await);
     assert!(!retry(|| store.webhooks.delete_webhook(other.id, webhook.id)).await);
     assert_eq!(webhooks(&tenant).await, [webhook]);
+}
+
+pub(crate) async fn a_clock_that_is_set_back_does_not_stop_a_webhook(store: Store) {
+    let (tenant, webhook) = tenant_with_webhook(&store).await;
+    let an_hour_ago = NOW.plus(-3_600_000);
+    lease(&tenant, NOW).await.expect("it is due");
+    let leased = lease(&tenant, an_hour_ago)
+        .await
+        .expect("the lease is over");
+    let failed = WebhookState {
+        failures: 1,
+        failing_since: Some(NOW),
+        next_attempt_at: NOW.plus(5_000),
+        ..webhook.state
+    };
+    assert!(retry(|| store.webhooks.end_lease(&leased, &failed)).await);
+    assert!(lease(&tenant, NOW.plus(4_999)).await.is_none());
+    assert!(lease(&tenant, an_hour_ago).await.is_some());
 }

@@ -80,11 +80,17 @@ impl Webhooks for SqlStore {
              JOIN applications a ON a.app_id = w.app_id AND a.state = {LIVE} \
              LEFT JOIN feeds f ON f.app_id = w.app_id \
              LEFT JOIN changes c ON c.app_id = f.app_id AND c.last = f.last \
-             WHERE w.enabled = 1 AND w.next_attempt_at <= ? AND w.leased_until <= ? \
+             WHERE w.enabled = 1 AND (w.leased_until <= ? OR w.leased_until > ?) \
+             AND (w.failures = 0 OR w.next_attempt_at <= ? OR w.failing_since > ?) \
              AND (w.test_requested = 1 OR COALESCE(c.last, 0) <> w.last OR COALESCE(c.mark, 0) <> w.mark) \
              ORDER BY w.next_attempt_at LIMIT ?"
         );
-        let rows = self.fetch_all(sql, (now, now, limit)).await?;
+        // A lease or a failure that lies so far ahead is from before the clock was set back.
+        let too_late = until.plus(until.get() - now.get());
+        let failed_later = now.plus(until.get() - now.get());
+        let rows = self
+            .fetch_all(sql, (now, too_late, now, failed_later, limit))
+            .await?;
         let mut leased = Vec::with_capacity(rows.len());
         for row in &rows {
             let due = due_webhook(&mut ColumnReader::over(row), now);

@@ -35,7 +35,7 @@ pub(super) fn after_failure(
     let pause = PAUSES_S.get(state.failures as usize).copied();
     let requested = failure.retry_after_s.unwrap_or(0).min(longest);
     let pause_s = i64::from(pause.unwrap_or(longest).max(requested));
-    let failing_since = state.failing_since.unwrap_or(now);
+    let failing_since = state.failing_since.map_or(now, |since| since.min(now));
     let has_failed_too_long = now.get() - failing_since.get() >= MAX_FAILING_MS;
     let enabled = state.enabled && !failure.is_gone && !has_failed_too_long;
     let disabled = if enabled {

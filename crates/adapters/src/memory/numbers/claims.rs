@@ -62,6 +62,8 @@ impl Claims {
     fn begin(&mut self, claim: &IdempotencyClaim) -> Seen {
         let deadline_ms = i64::try_from(PUBLISH_DEADLINE.as_millis()).unwrap_or(i64::MAX);
         if let Some(record) = self.by_uid.get_mut(&claim.uid) {
+            // The clock may have been set back.
+            record.at = record.at.min(claim.now);
             let left_ms = record.at.get() + deadline_ms - claim.now.get();
             if record.fingerprint != claim.fingerprint {
                 return Seen::Before(NumberGrant::Mismatch);
@@ -186,6 +188,14 @@ mod tests {
         assert!(
             matches!(claims.begin(&claim(1, b"a", late)), Seen::Before(NumberGrant::Replay(n)) if n == number)
         );
+    }
+
+    #[test]
+    fn a_clock_that_is_set_back_does_not_keep_a_claim_in_flight() {
+        let mut claims = Claims::default();
+        claims.begin(&claim(1, b"a", 3_600_000));
+        claims.begin(&claim(1, b"a", 0));
+        assert!(matches!(claims.begin(&claim(1, b"a", 5_000)), Seen::Never));
     }
 
     #[test]

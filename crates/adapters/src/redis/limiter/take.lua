@@ -48,7 +48,11 @@ while argument <= #ARGV do
     for i = 1, count do
         local interval, burst = tonumber(ARGV[argument]), tonumber(ARGV[argument + 1])
         local uncounted = tonumber(ARGV[argument + 2])
-        local empty_at = math.max(tonumber(redis.call('GET', KEYS[key]) or 0), now) + uncounted * interval
+        local stored = tonumber(redis.call('GET', KEYS[key]) or 0)
+        if stored < now or stored - now > 2 * interval * burst then
+            stored = now
+        end
+        local empty_at = stored + uncounted * interval
         buckets[i] = { key = KEYS[key], interval = interval, burst = burst, empty_at = empty_at, changed = uncounted > 0 }
         key, argument = key + 1, argument + 3
     end

@@ -34,8 +34,13 @@ local function claimed(claim, fingerprint, request)
         return 'given ' .. number .. ' ' .. number
     end
     local left = since + publish_time - now
+    -- The clock was set back, so the wait starts again.
+    if left > publish_time then
+        left = publish_time
+        redis.call('SET', claim, table.concat({ 'P', number, whole(now), owner, taken_by }, ' '), 'KEEPTTL')
+    end
     if left > 0 then
-        return 'in-flight ' .. whole(math.min(left, publish_time))
+        return 'in-flight ' .. whole(left)
     end
     redis.call('SET', claim, table.concat({ 'P', number, whole(now), owner, request }, ' '), 'KEEPTTL')
     return 'unsettled ' .. number
@@ -50,7 +55,8 @@ local function refusal(exists)
         return 'gone'
     end
     local live_until = exists and string.match(exists, '^%?(%d+)$')
-    if not live_until or tonumber(live_until) < now then
+    -- More than a second ahead: the clock was set back.
+    if not live_until or tonumber(live_until) < now or tonumber(live_until) > now + 1000 then
         return 'no-chat'
     end
 end
