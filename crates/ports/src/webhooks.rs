@@ -13,6 +13,8 @@ pub struct LeasedWebhook {
     pub secrets: Vec<WebhookSecret>,
     /// Identifies the lease.
     pub lease: i64,
+    /// When the lease ends by itself.
+    pub until: Millis,
 }
 
 #[async_trait]
@@ -46,8 +48,8 @@ pub trait Webhooks: Send + Sync {
         until: Millis,
         limit: u32,
     ) -> Result<Vec<LeasedWebhook>>;
-    /// Ends a lease, and stores the new state. `false`: the lease ended before, and nothing is
-    /// stored.
+    /// Ends a lease, and stores the new state. `false`: the lease ended before, or the webhook was
+    /// changed, and nothing is stored.
     async fn end_lease(&self, leased: &LeasedWebhook, state: &WebhookState) -> Result<bool>;
 }
 

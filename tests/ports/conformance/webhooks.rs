@@ -146,28 +146,19 @@ pub(crate) async fn a_result_is_stored_only_while_its_lease_lasts(store: Store) 
     let end =
         async |leased: &LeasedWebhook| retry(|| store.webhooks.end_lease(leased, &failed)).await;
     assert!(!end(&first).await, "another worker sends now");
+    assert!(lease(&tenant, NOW.plus(1_001)).await.is_none());
     assert!(end(&second).await);
     assert!(!end(&second).await, "it has ended");
 
     let third = lease(&tenant, NOW).await.expect("it is due");
     let moved = WebhookChange::Url(url("https://example.com/moved"));
     assert!(change(&tenant, webhook.id, &[moved]).await);
-    assert!(!end(&third).await, "the old receiver was asked");
     let during_request = lease(&tenant, NOW.plus(999)).await;
     assert!(during_request.is_none(), "no second request beside it");
-    // A request takes at most 15 seconds.
-    let (webhooks, earlier) = (&store.webhooks, NOW.plus(500 - 15_000));
-    let test = [WebhookChange::Test];
-    assert!(retry(|| webhooks.change_webhook(tenant.id, webhook.id, &test, earlier)).await);
-    assert!(lease(&tenant, NOW.plus(499)).await.is_none());
-    let fourth = lease(&tenant, NOW.plus(500)).await.expect("it has ended");
+    assert!(!end(&third).await, "the old receiver was asked");
+    let fourth = lease(&tenant, NOW.plus(1)).await.expect("it has ended");
     assert_eq!(fourth.webhook.url.as_str(), "https://example.com/moved");
-    let expected = WebhookState {
-        test_requested: true,
-        next_attempt_at: earlier,
-        ..webhook.state
-    };
-    assert_eq!(fourth.webhook.state, expected);
+    assert_eq!(fourth.webhook.state, webhook.state);
 }
 
 pub(crate) async fn an_application_has_at_most_as_many_webhooks_as_allowed(store: Store) {

@@ -18,9 +18,6 @@ use ports::{LeasedWebhook, Webhooks};
 const WEBHOOK: &str = "w.uid, w.url, w.last, w.mark, w.enabled, w.test_requested, w.failures, w.failing_since, \
                        w.next_attempt_at, w.last_success_at, w.last_error, w.created_at, w.updated_at";
 
-/// `WebhookClient::send` takes at most this long, in milliseconds.
-const REQUEST_MS: i64 = 15_000;
-
 #[async_trait]
 impl Webhooks for SqlStore {
     async fn webhooks(&self, tenant: TenantId) -> Result<Vec<Webhook>> {
@@ -53,15 +50,9 @@ impl Webhooks for SqlStore {
         let assignments: String = changes.iter().map(assignment).collect();
         let sql = format!(
             "UPDATE webhooks SET {assignments}failures = 0, failing_since = NULL, last_error = NULL, next_attempt_at = ?, \
-             lease = lease + 1, leased_until = CASE WHEN leased_until > ? THEN ? ELSE leased_until END, updated_at = ? \
-             WHERE uid = ? AND app_id = ?"
+             lease = lease + 1, updated_at = ? WHERE uid = ? AND app_id = ?"
         );
-        let request_ends = now.plus(REQUEST_MS);
-        self.update_one(
-            sql,
-            (changes, now, request_ends, request_ends, now, id, tenant),
-        )
-        .await
+        self.update_one(sql, (changes, now, now, id, tenant)).await
     }
 
     async fn delete_webhook(&self, tenant: TenantId, id: Uid) -> Result<bool> {
@@ -93,7 +84,7 @@ impl Webhooks for SqlStore {
             .await?;
         let mut leased = Vec::with_capacity(rows.len());
         for row in &rows {
-            let due = due_webhook(&mut ColumnReader::over(row), now);
+            let due = due_webhook(&mut ColumnReader::over(row), now, until);
             let Some(mut due) = skip_damaged(&"webhook", due)? else {
                 continue;
             };
@@ -120,8 +111,14 @@ impl Webhooks for SqlStore {
         let sql = "UPDATE webhooks SET last = ?, mark = ?, enabled = ?, test_requested = ?, failures = ?, \
                    failing_since = ?, next_attempt_at = ?, last_success_at = ?, last_error = ?, \
                    lease = lease + 1, leased_until = 0 WHERE uid = ? AND lease = ?";
-        self.update_one(sql, (state, leased.webhook.id, leased.lease))
-            .await
+        let id = leased.webhook.id;
+        if self.update_one(sql, (state, id, leased.lease)).await? {
+            return Ok(true);
+        }
+        // The webhook was changed meanwhile. A later lease would end at another time.
+        let sql = "UPDATE webhooks SET leased_until = 0 WHERE uid = ? AND leased_until = ?";
+        self.update_one(sql, (id, leased.until)).await?;
+        Ok(false)
     }
 }
 
@@ -238,7 +235,7 @@ fn webhook(row: &mut ColumnReader<'_>) -> Result<Webhook> {
 }
 
 /// `lease` is that of the last one.
-fn due_webhook(row: &mut ColumnReader<'_>, now: Millis) -> Result<LeasedWebhook> {
+fn due_webhook(row: &mut ColumnReader<'_>, now: Millis, until: Millis) -> Result<LeasedWebhook> {
     let webhook = webhook(row)?;
     let app = row.app()?;
     let secret = |bytes: Vec<u8>| {
@@ -255,5 +252,6 @@ fn due_webhook(row: &mut ColumnReader<'_>, now: Millis) -> Result<LeasedWebhook>
         webhook,
         secrets,
         lease: row.get()?,
+        until,
     })
 }
