@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The same after a receiver has accepted everything. Changes of this time share a request.
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
-/// Requests in progress. Each has at most 100 events or, usually, 256 KiB.
+/// Requests in progress. Each has less than 100 kB.
 const MAX_REQUESTS: usize = 256;
 
 /// Sends until `stop`, then waits up to some seconds for the requests in progress.

@@ -146,6 +146,7 @@ fn check_response(response: &Response) -> Result<(), WebhookFailure> {
         error,
         retry_after_s: retry_after.and_then(|seconds| seconds.to_str().ok()?.parse().ok()),
         is_gone: status.as_u16() == 410,
+        is_too_large: status.as_u16() == 413,
     })
 }
 

@@ -14,8 +14,8 @@ mod membership;
 mod tests;
 mod window;
 
+pub(crate) use event::PageSize;
 pub use event::{Event, EventObject};
-use event::{Events, MAX_EVENTS};
 pub(crate) use hub::Hub;
 pub use listener::{Listener, Next};
 pub(crate) use membership::Membership;
@@ -25,8 +25,6 @@ use model::{AppId, EventId, Millis};
 use ports::retry::retry;
 use ports::{ChangeLog, Upkeep};
 
-/// The events of a request to a webhook need about this much memory. A single one may need more.
-const MAX_PAGE_BYTES: usize = 256 * 1024;
 /// How long changes stay in the log, in milliseconds: 7 days.
 const KEEP_CHANGES_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 /// Entries of the log removed in one transaction.
@@ -41,18 +39,21 @@ pub(crate) struct EventPage {
     pub(crate) is_full: bool,
 }
 
-/// The next events after the change `id`. `None`: the change `id` is not in the log.
+/// The next events after the change `id`, as many as `size` allows. `None`: the change `id` is not
+/// in the log.
 pub(crate) async fn events_after(
     log: &dyn ChangeLog,
     app: AppId,
     id: EventId,
+    size: PageSize,
 ) -> Result<Option<EventPage>> {
-    let Some((Events { events, last }, _)) = event::read(log, app, id, MAX_EVENTS).await? else {
+    let Some(logged) = log.changes_after(app, id, size.events).await? else {
         return Ok(None);
     };
-    let may_have_more = last.position - id.position >= MAX_EVENTS as u64;
-    let fitting = Events::fitting(events.into_iter(), last, MAX_PAGE_BYTES);
-    Ok(Some(EventPage {
+    let may_have_more = logged.len() == size.events;
+    let last = logged.last().map_or(id, |logged| logged.id);
+    let fitting = event::read_fitting(log, app, logged, last, size).await?;
+    Ok(fitting.map(|fitting| EventPage {
         is_full: may_have_more || fitting.last != last,
         events: fitting.events,
         last: fitting.last,

@@ -76,6 +76,8 @@ pub struct WebhookFailure {
     pub retry_after_s: Option<u32>,
     /// The receiver wants no further requests.
     pub is_gone: bool,
+    /// The receiver refuses the size of the request.
+    pub is_too_large: bool,
 }
 
 #[async_trait]

@@ -20,6 +20,8 @@ use tokio_util::sync::CancellationToken;
 struct Receiver {
     /// The bodies of the requests that were accepted.
     accepted: Mutex<Vec<Value>>,
+    /// Larger requests are refused.
+    max_bytes: Option<usize>,
     hangs: AtomicBool,
     is_busy: AtomicBool,
     had_two_requests: AtomicBool,
@@ -43,6 +45,13 @@ impl Receiver {
 #[async_trait]
 impl WebhookClient for Receiver {
     async fn send(&self, request: WebhookRequest) -> Result<(), WebhookFailure> {
+        assert!(request.body.len() < 100_000);
+        if self.max_bytes.is_some_and(|max| request.body.len() > max) {
+            return Err(WebhookFailure {
+                is_too_large: true,
+                ..WebhookFailure::default()
+            });
+        }
         if self.is_busy.swap(true, Ordering::SeqCst) {
             self.had_two_requests.store(true, Ordering::SeqCst);
         }
@@ -163,5 +172,26 @@ async fn a_receiver_whose_next_change_was_removed_from_the_log_gets_a_reset() {
     assert!(reset["next"].as_str().unwrap().starts_with("4-"), "{reset}");
     assert_eq!(events["type"], "events");
     assert_eq!(receiver.positions()[1], [5]);
+    system.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backlog_reaches_a_receiver_that_accepts_only_small_requests() {
+    let dir = tempfile::tempdir().unwrap();
+    let system = System::start(dir.path()).await;
+    let chat = chat_with_webhook(&system).await;
+    // Each of these characters takes six bytes in JSON.
+    let text = format!("a{}", "\u{1}".repeat(1_000));
+    chat.send_many(&text, 30).await;
+    let receiver = Arc::new(Receiver {
+        max_bytes: Some(30_000),
+        ..Receiver::default()
+    });
+    let stop = CancellationToken::new();
+    let worker = start_worker(&system, &receiver, &stop);
+    let expected: Vec<u64> = (2..=31).collect();
+    receiver.wait_until(|sent| sent.concat() == expected).await;
+    stop.cancel();
+    worker.await.unwrap();
     system.stop().await;
 }

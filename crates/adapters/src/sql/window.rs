@@ -11,8 +11,10 @@ use model::{ChatKey, Message, MessageKey, Number, Scope};
 use ports::{MessagePage, Window};
 use sqlx::any::AnyRow;
 
-/// How many windows of rows one page may read until it is full, if many messages are deleted.
-const MAX_WINDOWS: u32 = 5;
+/// How many rows a page may read for each of its messages, if many are deleted.
+const MAX_ROWS_PER_MESSAGE: u32 = 5;
+/// Rows read at a time. Long messages fill a page with fewer.
+const WINDOW_ROWS: u32 = 50;
 /// A page ends after the message with which it reaches this size. A client that reads slowly then
 /// occupies little memory.
 const MAX_PAGE_BYTES: usize = 1024 * 1024;
@@ -85,9 +87,10 @@ async fn read_rows(
     let mut rows = PageRows::default();
     let mut last_read = start;
     let mut bytes = 0;
-    for _ in 0..MAX_WINDOWS {
-        let window = window_rows(tx, chat, condition, last_read, limit).await?;
-        let more = window.len() > limit as usize;
+    let size = limit.min(WINDOW_ROWS);
+    for _ in 0..(MAX_ROWS_PER_MESSAGE * limit).div_ceil(size.max(1)) {
+        let window = window_rows(tx, chat, condition, last_read, size).await?;
+        let more = window.len() > size as usize;
         for (key, row) in window {
             if rows.live.len() == limit as usize || bytes >= MAX_PAGE_BYTES {
                 rows.more_from = Some(last_read);

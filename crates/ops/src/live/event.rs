@@ -87,24 +87,36 @@ pub(super) struct Events {
     pub(super) last: EventId,
 }
 
-/// A reader gets at most this many events at once.
-pub(super) const MAX_EVENTS: usize = 100;
-/// A stream or poll gets about this many bytes at once, so that one that is suspended holds little
-/// memory.
-pub(super) const MAX_READER_BYTES: usize = 64 * 1024;
+/// The most that a reader gets at once, unless a single event is larger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PageSize {
+    pub(crate) events: usize,
+    /// As JSON.
+    pub(crate) bytes: usize,
+}
+
+impl PageSize {
+    /// For a stream or a poll. One that is suspended holds little memory.
+    pub(super) const OF_READER: Self = Self {
+        events: 100,
+        bytes: 32 * 1024,
+    };
+}
+
+/// More than the id and the name of an event need, with their keys.
+const EVENT_OVERHEAD_BYTES: usize = 100;
 
 impl Events {
-    /// As many of `events` as one reader gets at once: about `max_bytes`, unless a single one is
-    /// larger. Nothing is missing in all of them up to the change `last`.
+    /// As many of `events` as fit. Nothing is missing in all of them up to the change `last`.
     pub(super) fn fitting(
         events: impl Iterator<Item = Event>,
         last: EventId,
-        max_bytes: usize,
+        size: PageSize,
     ) -> Self {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         for event in events {
-            bytes += event.size();
-            if taken.len() == MAX_EVENTS || !taken.is_empty() && bytes > max_bytes {
+            bytes += EVENT_OVERHEAD_BYTES + event.data().as_str().len();
+            if taken.len() == size.events || !taken.is_empty() && bytes > size.bytes {
                 let last = taken.last().map_or(last, |event: &Event| event.id);
                 return Self {
                     events: taken,
@@ -137,8 +149,33 @@ pub(super) async fn read(
     Ok(events.map(|events| (Events { events, last }, written)))
 }
 
+/// As many events of these changes as fit, which cover the log up to `last`. It reads the objects in
+/// growing steps, because one of them can fill the page. `None` as for `read_objects`.
+pub(super) async fn read_fitting(
+    log: &dyn ChangeLog,
+    app: AppId,
+    mut logged: Vec<LoggedChange>,
+    last: EventId,
+    size: PageSize,
+) -> Result<Option<Events>> {
+    let (mut events, mut step) = (Vec::new(), 8);
+    loop {
+        let next = logged.drain(..step.min(logged.len())).collect();
+        let Some(read) = read_objects(log, app, next).await? else {
+            return Ok(None);
+        };
+        events.extend(read);
+        let count = events.len();
+        let fitting = Events::fitting(events.into_iter(), last, size);
+        if logged.is_empty() || fitting.events.len() < count {
+            return Ok(Some(fitting));
+        }
+        (events, step) = (fitting.events, 4 * step);
+    }
+}
+
 /// The events of these changes. `None`: the database has lost them since they were read.
-pub(super) async fn read_objects(
+async fn read_objects(
     log: &dyn ChangeLog,
     app: AppId,
     logged: Vec<LoggedChange>,

@@ -1,6 +1,6 @@
 //! One reader of an application's events.
 
-use super::event::{Event, Events, MAX_READER_BYTES, read_objects};
+use super::event::{Event, Events, PageSize, read_fitting};
 use super::feed::{Feed, RETRY_PAUSE};
 use super::hub::{Hub, MAX_BEHIND};
 use super::membership::{InChat, Membership};
@@ -12,7 +12,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, watch};
 use tokio::time::sleep;
 
-/// Objects that a reader reads by itself at a time.
+/// Changes that a reader reads by itself at a time.
 const READ_LIMIT: usize = 64;
 /// The same for changes of which a user may see only some.
 const READ_LIMIT_OF_USER: usize = 1_000;
@@ -175,15 +175,10 @@ impl Listener {
         let Some(logged) = hub.log.changes_after(app, self.last, limit).await? else {
             return Ok(None);
         };
-        let mut last = logged.last().map_or(self.last, |logged| logged.id);
+        let last = logged.last().map_or(self.last, |logged| logged.id);
         // Before their objects are read, which costs more.
-        let mut logged = self.select(logged, last).await?;
-        if logged.len() > READ_LIMIT {
-            logged.truncate(READ_LIMIT);
-            last = logged[READ_LIMIT - 1].id;
-        }
-        let events = read_objects(&*hub.log, app, logged).await?;
-        Ok(events.map(|events| Events::fitting(events.into_iter(), last, MAX_READER_BYTES)))
+        let logged = self.select(logged, last).await?;
+        read_fitting(&*hub.log, app, logged, last, PageSize::OF_READER).await
     }
 }
 

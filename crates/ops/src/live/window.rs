@@ -1,6 +1,6 @@
 //! The latest events of an application in memory. Pure: the time is an argument.
 
-use super::event::{Event, EventObject, Events, MAX_READER_BYTES};
+use super::event::{Event, EventObject, Events, PageSize};
 use model::{ChangeKind, ChangedObject, DeletedObject, EventId, Number};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl Window {
             found? + 1
         };
         let events = self.events.range(next..).map(|(_, event)| event.clone());
-        Some(Events::fitting(events, self.end, MAX_READER_BYTES))
+        Some(Events::fitting(events, self.end, PageSize::OF_READER))
     }
 
     /// Adds the events that follow the last change.

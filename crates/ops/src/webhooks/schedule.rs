@@ -1,5 +1,6 @@
 //! Decides what follows a request to a webhook. Pure: the time and the random delay are arguments.
 
+use crate::live::PageSize;
 use model::{EventId, Millis, WebhookState};
 use ports::WebhookFailure;
 
@@ -8,6 +9,23 @@ const PAUSES_S: [u32; 6] = [5, 30, 2 * 60, 10 * 60, 30 * 60, 60 * 60];
 /// A webhook that has failed for 5 days is disabled. Changes stay in the log for 7 days, so none is
 /// lost if it is enabled within two more.
 const MAX_FAILING_MS: i64 = 5 * 24 * 60 * 60 * 1_000;
+
+/// The size of the first attempt. Express accepts bodies of 100 kB by default
+/// (<https://expressjs.com/en/resources/middleware/body-parser.html#limit>).
+const FULL_PAGE: PageSize = PageSize {
+    events: 100,
+    bytes: 96_000,
+};
+
+/// Each failure halves the next request, down to one event: it may have been too large for the
+/// receiver, or have taken it too long.
+pub(super) fn page_size(state: &WebhookState) -> PageSize {
+    let halved = |full: usize| full.checked_shr(state.failures).unwrap_or(0).max(1);
+    PageSize {
+        events: halved(FULL_PAGE.events),
+        bytes: halved(FULL_PAGE.bytes),
+    }
+}
 
 /// The state after the receiver has accepted everything up to the change `last`, or a test.
 pub(super) fn after_success(state: &WebhookState, last: EventId, now: Millis) -> WebhookState {
@@ -84,6 +102,7 @@ mod tests {
             error: "it failed".to_owned(),
             retry_after_s,
             is_gone,
+            is_too_large: false,
         }
     }
 
@@ -126,6 +145,13 @@ mod tests {
             assert_eq!(next.failing_since, Some(NOW.plus(-failing_for_ms)));
             assert_eq!((next.last, next.test_requested), (before.last, false));
         }
+    }
+
+    #[test]
+    fn each_failure_halves_the_next_request() {
+        let sizes = [0, 1, 7, 200].map(|failures| page_size(&state(failures, 0)));
+        let expected = [(100, 96_000), (50, 48_000), (1, 750), (1, 1)];
+        assert_eq!(sizes.map(|size| (size.events, size.bytes)), expected);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Sends the next changes to a webhook, and stores the result.
 
-use super::schedule::{after_failure, after_success};
+use super::schedule::{after_failure, after_success, page_size};
 use super::signature::signatures;
 use crate::live::{self, EventPage};
 use model::error::Result;
@@ -30,7 +30,7 @@ pub struct WebhookSender {
 /// What a request has achieved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
-    /// The receiver has accepted it, and more changes wait already.
+    /// More changes wait already, and can be sent at once.
     Full,
     /// The receiver has accepted it.
     Accepted,
@@ -101,7 +101,7 @@ impl WebhookSender {
             Ok(()) => (after_success(state, last, now), accepted),
             Err(failure) => {
                 let delay_percent = i64::from(clock::random_bytes::<1>()[0] % 11);
-                let after = after_failure(state, &failure, now, delay_percent);
+                let mut after = after_failure(state, &failure, now, delay_percent);
                 tracing::info!(
                     webhook = %leased.webhook.id,
                     error = failure.error,
@@ -109,7 +109,13 @@ impl WebhookSender {
                     enabled = after.enabled,
                     "a request to a webhook failed"
                 );
-                (after, Sent::Failed)
+                if failure.is_too_large && page.events.len() > 1 {
+                    // A smaller request needs no pause.
+                    after.next_attempt_at = now;
+                    (after, Sent::Full)
+                } else {
+                    (after, Sent::Failed)
+                }
             }
         })
     }
@@ -124,7 +130,8 @@ impl WebhookSender {
         if state.test_requested {
             return Ok((Kind::Test, without_events(state.last)));
         }
-        if let Some(page) = live::events_after(&*self.log, leased.app, state.last).await? {
+        let size = page_size(state);
+        if let Some(page) = live::events_after(&*self.log, leased.app, state.last, size).await? {
             return Ok((Kind::Events, page));
         }
         let last = self.log.last_change(leased.app).await?;
