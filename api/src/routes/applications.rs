@@ -317,7 +317,7 @@ async fn rotate_key(
 #[utoipa::path(
     get,
     path = "/applications/{token}/keys",
-    responses((status = 200, description = "Active keys, and those that expired or were revoked in the last 30 days.", body = KeyList)),
+    responses((status = 200, description = "Active keys, and about the last 20 that expired or were revoked in the last 30 days.", body = KeyList)),
 )]
 async fn list_keys(
     State(api): State<Arc<ApiState>>,

@@ -7,6 +7,9 @@ use model::{
     Usage,
 };
 
+/// How many revoked and expired keys stay when a key is added: those that ended last.
+pub const MAX_ENDED_KEYS: usize = 20;
+
 /// Applications and their keys. Writes are synchronous: when a method returns, the next read sees
 /// it. With a journal, creating, renaming and deleting an application and setting its quota return
 /// only when that is journaled, too; otherwise with `OutcomeUnknown`.

@@ -27,7 +27,7 @@ mod writing;
 
 pub use applications::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
-    NewApplication,
+    MAX_ENDED_KEYS, NewApplication,
 };
 pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, Notification};

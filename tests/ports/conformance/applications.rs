@@ -5,7 +5,9 @@ use super::fixture::{NOW, Store, Tenant, new_application, new_key, retry};
 use futures::future::join_all;
 use model::error::Error;
 use model::{Access, Application, Fingerprint, KeyRecord, Name, Number, Quota, Token, Usage};
-use ports::{ApplicationRecord as StoredTenant, ApplicationsStart, Creation, NewApplication};
+use ports::{
+    ApplicationRecord as StoredTenant, ApplicationsStart, Creation, MAX_ENDED_KEYS, NewApplication,
+};
 
 pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
     let new = new_application();
@@ -362,4 +364,18 @@ pub(crate) async fn a_tenant_cannot_revoke_the_key_of_another(store: Store) {
     assert!(!retry(|| store.applications.revoke_key(other.id, key.id, NOW)).await);
     let found = store.records.find(own.token).await.expect("find");
     assert!(found.expect("it is live").keys.contains(&key));
+}
+
+pub(crate) async fn only_the_keys_that_ended_last_are_kept(store: Store) {
+    let tenant = Tenant::new(&store).await;
+    let keys: Vec<_> = (0..MAX_ENDED_KEYS + 3).map(|_| new_key()).collect();
+    for (key, at) in keys.iter().zip(1..) {
+        let applications = &store.applications;
+        assert!(retry(|| applications.add_key(tenant.id, key.clone(), 2)).await);
+        assert!(retry(|| applications.revoke_key(tenant.id, key.id, NOW.plus(at))).await);
+    }
+    let found = store.records.find(tenant.token).await.expect("find");
+    let kept = found.expect("it is live").keys;
+    let is_removed = |key: &&KeyRecord| kept.iter().all(|kept| kept.id != key.id);
+    assert!(keys.iter().filter(is_removed).eq(&keys[..2]));
 }

@@ -21,6 +21,7 @@ macro_rules! promises_of_the_store {
             a_revoked_key_stays_listed_and_does_not_count_towards_the_limit,
             an_expired_key_stays_listed_and_does_not_count_towards_the_limit,
             a_tenant_cannot_revoke_the_key_of_another,
+            only_the_keys_that_ended_last_are_kept,
         );
         $each!(members:
             a_user_joins_and_leaves_a_chat_once_and_both_are_logged,

@@ -13,9 +13,10 @@ use model::{
 };
 use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
-    NewApplication,
+    MAX_ENDED_KEYS, NewApplication,
 };
 use sqlx::any::AnyRow;
+use std::cmp::Reverse;
 
 /// In the order of the fields of `ApplicationRow`.
 pub(super) const COLUMNS: [&str; 11] = [
@@ -291,12 +292,18 @@ async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> 
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
-    let sql = "SELECT key_id FROM api_keys WHERE app_id = ? AND revoked_at IS NULL \
-               AND (expires_at IS NULL OR expires_at > ?)";
-    let values = (tenant, key.created_at);
-    let live = tx.fetch_all(sql, values).await?;
-    if live.len() >= limit as usize {
+    let rows = tx
+        .fetch_all(format!("{SELECT_KEYS} WHERE app_id = ?"), tenant)
+        .await?;
+    let mut ended = rows.iter().map(key_record).collect::<Result<Vec<_>>>()?;
+    ended.retain(|other| !other.is_live(key.created_at));
+    if rows.len() - ended.len() >= limit as usize {
         return Ok(false);
+    }
+    ended.sort_by_key(|key| Reverse(key.revoked_at.or(key.expires_at)));
+    for old in ended.iter().skip(MAX_ENDED_KEYS) {
+        tx.run("DELETE FROM api_keys WHERE key_id = ?", old.id)
+            .await?;
     }
     insert_key(tx, tenant.app(), key).await?;
     Ok(true)

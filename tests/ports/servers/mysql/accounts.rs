@@ -125,6 +125,7 @@ async fn check_privileges(stores: [SqlStore; 3]) {
         applications::a_deleted_application_cannot_be_found_or_changed,
         applications::a_revoked_key_stays_listed_and_does_not_count_towards_the_limit,
         members::a_user_joins_and_leaves_a_chat_once_and_both_are_logged,
+        applications::only_the_keys_that_ended_last_are_kept,
         members::a_read_position_never_falls_and_ends_at_a_stored_message,
         reader::a_tenant_cannot_read_the_rows_of_another,
         reader::paging_forward_shows_each_live_message_once,
