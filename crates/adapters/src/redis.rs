@@ -25,12 +25,11 @@ pub use limiter::RedisLimiter;
 pub use numbers::RedisNumbers;
 
 use crate::identity::Identity;
-use ::redis::FromRedisValue;
 use connection::Request;
 use futures::future::try_join_all;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
-use model::{InvalidValue, Scope, Uid};
+use model::{InvalidValue, Scope};
 use primaries::Primaries;
 use routing::Repeat;
 use std::fmt::{self, Display};
@@ -103,7 +102,7 @@ impl RedisServer {
                 let failed = |error| Error::unavailable(PART, errors::describe(primary, &error));
                 let (next, keys): (u64, Vec<String>) = page.map_err(failed)?;
                 let keys = keys.iter().filter_map(|key| key.strip_prefix(&prefix));
-                let deletions: Vec<_> = keys.map(|key| self.run::<()>("DEL", key)).collect();
+                let deletions: Vec<_> = keys.map(|key| self.delete(key)).collect();
                 try_join_all(deletions).await?;
                 if next == 0 {
                     break;
@@ -114,9 +113,8 @@ impl RedisServer {
         Ok(())
     }
 
-    /// Runs a command whose only argument is a key. It may take effect twice.
-    async fn run<T: FromRedisValue>(&self, name: &str, key: &str) -> Result<T> {
-        let mut command = ::redis::cmd(name);
+    async fn delete(&self, key: &str) -> Result<()> {
+        let mut command = ::redis::cmd("DEL");
         let request = Request::new(command.arg(self.key_prefix()? + key));
         routing::send(&self.primaries, key, request, Repeat::Once).await
     }
@@ -136,8 +134,9 @@ impl RedisServer {
         format!("seq:{}:{}", Tag::of_scope(scope), parent(scope))
     }
 
-    fn claim_key(&self, scope: Scope, uid: Uid) -> String {
-        format!("claim:{}:{}:{uid}", Tag::of_scope(scope), parent(scope))
+    /// All claims of an application share a key, so that they can be counted.
+    fn claims_key(&self, scope: Scope) -> String {
+        format!("claims:{}:{}", Tag::of_scope(scope), scope.app().get())
     }
 
     /// The buckets of one `key` have the same tag.

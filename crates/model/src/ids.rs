@@ -409,6 +409,13 @@ impl Scope {
         }
     }
 
+    pub fn app(self) -> AppId {
+        match self {
+            Self::Chats(app) => app,
+            Self::Messages(chat) | Self::Revs(chat) => chat.app,
+        }
+    }
+
     /// What is numbered, for logs and metrics.
     pub fn kind(self) -> &'static str {
         self.into()

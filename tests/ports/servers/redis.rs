@@ -2,6 +2,7 @@
 //! when Redis fails.
 
 mod applications;
+mod bounds;
 mod campaigns;
 mod cluster;
 mod faults;

@@ -112,7 +112,14 @@ impl Numbers for MemoryNumbers {
         let Some(existence) = self.existence(scope) else {
             return Ok(NumberGrant::UnknownChat);
         };
-        grant(&self.claims, claim, existence, self.next(scope)).await
+        grant(
+            &self.claims,
+            scope.app(),
+            claim,
+            existence,
+            self.next(scope),
+        )
+        .await
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {

@@ -48,6 +48,8 @@ static INSTALL: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/install.lua")));
 static LAST: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/last.lua")));
 static SETTLE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/settle.lua")));
+static IS_CLAIMED: LazyLock<Script> =
+    LazyLock::new(|| Script::new(include_str!("numbers/is_claimed.lua")));
 static MARK: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/mark.lua")));
 
 /// Numbers shared by any number of processes. The age of claims and reservations is measured only
@@ -55,12 +57,19 @@ static MARK: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("nu
 pub struct RedisNumbers {
     shared: Arc<Shared>,
     allocations: TagBatcher<(Scope, Option<IdempotencyClaim>), Result<Answer>>,
-    /// Records how the publishes of claims ended: the key of the claim, its new state and its
-    /// number.
-    settlements: TagBatcher<(String, &'static str, Number), ()>,
+    /// Records how the publishes of claims ended.
+    settlements: TagBatcher<Settlement, ()>,
     /// Reservations and settlements in progress.
     tasks: TaskTracker,
     turns: Turns<Scope>,
+}
+
+struct Settlement {
+    scope: Scope,
+    uid: Uid,
+    /// As `settle.lua` names it.
+    state: &'static str,
+    number: Number,
 }
 
 struct Shared {
@@ -72,6 +81,9 @@ struct Shared {
 }
 
 impl RedisNumbers {
+    /// How many claims of one application are kept.
+    pub const MAX_CLAIMS: u32 = 50_000;
+
     /// `block`: how many numbers are reserved at a time, the same in all processes.
     /// `publish_deadline`: the time after which the publish of a claimed number has certainly
     /// ended.
@@ -125,13 +137,16 @@ impl RedisNumbers {
         number: Number,
         state: &'static str,
     ) -> JoinHandle<()> {
-        let claim = self.shared.server.claim_key(scope, uid);
+        let settlement = Settlement {
+            scope,
+            uid,
+            state,
+            number,
+        };
         let settlements = self.settlements.clone();
         self.tasks.spawn(async move {
             // Without a result, the task that settles has logged the reason.
-            let _ = settlements
-                .submit(Tag::of_scope(scope), (claim, state, number))
-                .await;
+            let _ = settlements.submit(Tag::of_scope(scope), settlement).await;
         })
     }
 
@@ -173,7 +188,8 @@ impl Shared {
             .arg(self.block)
             .arg(LEASE_MS)
             .arg(self.publish_deadline_ms)
-            .arg(KEEP_CLAIMS_MS);
+            .arg(KEEP_CLAIMS_MS)
+            .arg(RedisNumbers::MAX_CLAIMS);
         for ((scope, claimed), count) in &entries {
             let claim = claimed.and_then(|index| requests[index].1);
             call = call
@@ -181,10 +197,11 @@ impl Shared {
                 .arg(kind(*scope))
                 .arg(*count);
             call = match claim {
-                None => call.arg(""),
+                None => call.arg("").arg(""),
                 Some(claim) => {
                     let fingerprint = u128::from_be_bytes(*claim.fingerprint.as_bytes());
-                    call.key(&self.server.claim_key(*scope, claim.uid))
+                    call.key(&self.server.claims_key(*scope))
+                        .arg(claim.uid.to_string())
                         .arg(format!("{fingerprint:032x}"))
                 }
             };
@@ -218,12 +235,13 @@ impl Shared {
 
     /// Retries, because until this is recorded, a repetition of the request is refused as in
     /// flight.
-    async fn settle(&self, settlements: Vec<(String, &'static str, Number)>) -> Vec<()> {
-        let call = settlements
-            .iter()
-            .fold(SETTLE.call(), |call, (claim, state, number)| {
-                call.key(claim).arg(*state).arg(number.get())
-            });
+    async fn settle(&self, settlements: Vec<Settlement>) -> Vec<()> {
+        let call = settlements.iter().fold(SETTLE.call(), |call, claim| {
+            let call = call.key(&self.server.claims_key(claim.scope));
+            call.arg(claim.uid.to_string())
+                .arg(claim.state)
+                .arg(claim.number.get())
+        });
         let attempt = || call.run::<()>(&self.server);
         let recorded = timeout(SETTLE_TIMEOUT, attempt.retry(PAUSES)).await;
         let recorded = recorded.unwrap_or_else(|late| Err(Error::unavailable(PART, late)));
@@ -308,8 +326,8 @@ impl Numbers for RedisNumbers {
 
     async fn is_claimed(&self, scope: Scope, uid: Uid) -> Result<bool> {
         let server = &self.shared.server;
-        let record: Option<String> = server.run("GET", &server.claim_key(scope, uid)).await?;
-        Ok(record.is_some())
+        let call = IS_CLAIMED.call().key(&server.claims_key(scope));
+        call.arg(uid.to_string()).run(server).await
     }
 
     async fn mark(&self, chat: ChatKey, state: State) {

@@ -23,11 +23,7 @@ impl Tag {
 
     /// The id of the application modulo 64.
     pub(super) fn of_scope(scope: Scope) -> Self {
-        let app = match scope {
-            Scope::Chats(app) => app,
-            Scope::Messages(chat) | Scope::Revs(chat) => chat.app,
-        };
-        let rest = app.get().rem_euclid(TAGS.into());
+        let rest = scope.app().get().rem_euclid(TAGS.into());
         Self(u16::try_from(rest).expect("a remainder is below its divisor"))
     }
 

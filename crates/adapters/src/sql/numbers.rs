@@ -79,7 +79,7 @@ impl Numbers for SqlNumbers {
             metrics::number_assigned(scope);
             Ok(number)
         };
-        grant(&self.claims, claim, existence, next).await
+        grant(&self.claims, scope.app(), claim, existence, next).await
     }
 
     fn settle(&self, _scope: Scope, uid: Uid, number: Number) {

@@ -1,13 +1,14 @@
 -- Takes numbers for several requests, one after the other. Returns for each the next numbers of its scope, or why there
 -- are none.
--- KEYS: for each request the sequences of a chat, or of an application's chats; then its claim, if it has one.
+-- KEYS: for each request the sequences of a chat, or of an application's chats; then the claims of its application, if
+-- it has one.
 -- ARGV: an id of this call, size of a block, duration of a lease, how long the publish of a claimed number may take, how
--- long claims are kept; then for each request the kind of scope, how many numbers at most, and the fingerprint of its
--- claim, or '' without one. A claim takes one number. Times are in milliseconds of this server's clock.
--- A claim is stored as state (A: confirmed, P: not confirmed), number, time, fingerprint, and id of the call with the place
--- of the request in it.
+-- long and how many claims are kept; then for each request the kind of scope, how many numbers at most, and the uid and
+-- the fingerprint of its claim, or '' twice. A claim takes one number. Times are in milliseconds of this server's clock.
+-- A claim is stored under its uid as state (A: confirmed, P: not confirmed), number, time, fingerprint, and id of the call
+-- with the place of the request in it. The fields `removed` + 1 to `added` list time and uid of each claim, oldest first.
 local call_id, block, lease = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-local publish_time, keep = tonumber(ARGV[4]), ARGV[5]
+local publish_time, keep, max_claims = tonumber(ARGV[4]), tonumber(ARGV[5]), tonumber(ARGV[6])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
@@ -16,14 +17,42 @@ local function whole(number)
     return string.format('%.0f', number)
 end
 
+local function unconfirmed(number, fingerprint, request)
+    return table.concat({ 'P', number, whole(now), fingerprint, request }, ' ')
+end
+
+-- For each key of claims, how many this call has added.
+local added = {}
+
+local function add_claim(claim, record)
+    local place = redis.call('HINCRBY', claim.key, 'added', 1)
+    redis.call('HSET', claim.key, claim.uid, record, whole(place), whole(now) .. ' ' .. claim.uid)
+    added[claim.key] = (added[claim.key] or 0) + 1
+end
+
+-- Removes up to `most` claims that are too many or too old.
+local function remove_claims(key, most)
+    local places = redis.call('HMGET', key, 'removed', 'added')
+    local removed, last = tonumber(places[1] or 0), tonumber(places[2])
+    for place = removed + 1, math.min(last, removed + most) do
+        local since, uid = string.match(redis.call('HMGET', key, whole(place))[1], '^(%d+) (.+)$')
+        if last - place < max_claims and since + keep > now then
+            break
+        end
+        redis.call('HDEL', key, whole(place), uid)
+        redis.call('HSET', key, 'removed', whole(place))
+    end
+    redis.call('PEXPIRE', key, keep)
+end
+
 -- The result of an earlier request with the same claim, if there was one.
-local function claimed(claim, fingerprint, request)
-    local record = redis.call('GET', claim)
+local function claimed(claim, request)
+    local record = redis.call('HMGET', claim.key, claim.uid)[1]
     if not record then
         return nil
     end
     local state, number, since, owner, taken_by = string.match(record, '^(%u) (%d+) (%d+) (%x+) (%x+)$')
-    if owner ~= fingerprint then
+    if owner ~= claim.fingerprint then
         return 'mismatch'
     end
     if state == 'A' then
@@ -37,12 +66,12 @@ local function claimed(claim, fingerprint, request)
     -- The clock was set back, so the wait starts again.
     if left > publish_time then
         left = publish_time
-        redis.call('SET', claim, table.concat({ 'P', number, whole(now), owner, taken_by }, ' '), 'KEEPTTL')
+        redis.call('HSET', claim.key, claim.uid, unconfirmed(number, owner, taken_by))
     end
     if left > 0 then
         return 'in-flight ' .. whole(left)
     end
-    redis.call('SET', claim, table.concat({ 'P', number, whole(now), owner, request }, ' '), 'KEEPTTL')
+    redis.call('HSET', claim.key, claim.uid, unconfirmed(number, owner, request))
     return 'unsettled ' .. number
 end
 
@@ -71,8 +100,8 @@ local function may_reserve(sequence, kind, leased)
     return true
 end
 
-local function allocate(sequence, kind, most, claim, fingerprint, request)
-    local earlier = claim and claimed(claim, fingerprint, request)
+local function allocate(sequence, kind, most, claim, request)
+    local earlier = claim and claimed(claim, request)
     if earlier then
         return earlier
     end
@@ -95,7 +124,7 @@ local function allocate(sequence, kind, most, claim, fingerprint, request)
     local take = math.min(most, hi - last)
     last = redis.call('HINCRBY', sequence, kind .. 'n', take)
     if claim then
-        redis.call('SET', claim, table.concat({ 'P', whole(last), whole(now), fingerprint, request }, ' '), 'PX', keep)
+        add_claim(claim, unconfirmed(whole(last), claim.fingerprint, request))
     end
     local given = 'given ' .. whole(last - take + 1) .. ' ' .. whole(last)
     if hi - last <= block / 2 and may_reserve(sequence, kind, leased) then
@@ -105,11 +134,14 @@ local function allocate(sequence, kind, most, claim, fingerprint, request)
 end
 
 local results, key = {}, 1
-for first = 6, #ARGV, 3 do
-    local kind, most, fingerprint = ARGV[first], tonumber(ARGV[first + 1]), ARGV[first + 2]
-    local has_claim = fingerprint ~= ''
+for first = 7, #ARGV, 4 do
+    local kind, most, uid = ARGV[first], tonumber(ARGV[first + 1]), ARGV[first + 2]
+    local claim = uid ~= '' and { key = KEYS[key + 1], uid = uid, fingerprint = ARGV[first + 3] }
     local request = string.format('%s%x', call_id, first)
-    results[#results + 1] = allocate(KEYS[key], kind, most, has_claim and KEYS[key + 1], fingerprint, request)
-    key = key + (has_claim and 2 or 1)
+    results[#results + 1] = allocate(KEYS[key], kind, most, claim, request)
+    key = key + (claim and 2 or 1)
+end
+for claims, count in pairs(added) do
+    remove_claims(claims, count + 100)
 end
 return results
