@@ -5,4 +5,4 @@ metadata: {name: billing}
 spec:
   chatSystemName: acme       # in the same namespace; immutable
   deletionPolicy: Retain     # Retain: deleting this resource deletes no data | Delete: it deletes the application with all data
-  quota: {messages: 10000000, bytes: 5000000000}   # the most that the application may store; absent: no limit
+  quota: {chats: 100000, messages: 10000000, bytes: 5000000000}   # the most that the application may store; absent: no limit

@@ -241,8 +241,9 @@ impl From<Error> for HttpProblem {
             Error::QuotaExceeded { unit, .. } => Self::new(
                 ProblemType::QuotaExceeded,
                 format!(
-                    "nothing was stored: this would exceed the application's quota of {unit}; delete messages, or ask the \
-                     administrator for a larger quota"
+                    "nothing was stored: this would exceed the application's quota of {unit}; delete {}, or ask the \
+                     administrator for a larger quota",
+                    if unit == "chats" { unit } else { "messages" }
                 ),
             ),
             Error::Conflict => {

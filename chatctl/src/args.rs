@@ -202,6 +202,9 @@ pub(crate) enum AppCommand {
         after_help = "Example:\n  chatctl app set-quota --messages 1000000 --bytes 500000000"
     )]
     SetQuota {
+        /// The number of chats [default: no limit]
+        #[arg(long, value_name = "N")]
+        chats: Option<u64>,
         /// The number of messages [default: no limit]
         #[arg(long, value_name = "N")]
         messages: Option<u64>,

@@ -101,8 +101,21 @@ async fn run_app_command(
             app::show(&application, output).await
         }
         AppCommand::Rename { name } => app::rename(&selected()?, output, &name).await,
-        AppCommand::SetQuota { messages, bytes } => {
-            app::set_quota(&selected()?, output, &Quota { messages, bytes }).await
+        AppCommand::SetQuota {
+            chats,
+            messages,
+            bytes,
+        } => {
+            app::set_quota(
+                &selected()?,
+                output,
+                &Quota {
+                    chats,
+                    messages,
+                    bytes,
+                },
+            )
+            .await
         }
         AppCommand::Delete { application: token } => {
             app::delete(&client.application(&token), output).await

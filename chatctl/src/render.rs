@@ -78,9 +78,10 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         limit.unwrap_or_default()
     };
     format!(
-        "token    {}\nname     {}\nchats    {chats_count}\nmessages {}{}\nbytes    {}{}\ncreated  {}",
+        "token    {}\nname     {}\nchats    {chats_count}{}\nmessages {}{}\nbytes    {}{}\ncreated  {}",
         painter.bold(&escape_line(token)),
         escape_line(name),
+        limit(quota.chats),
         used.messages,
         limit(quota.messages),
         used.bytes,

@@ -11,6 +11,7 @@ CREATE TABLE IF NOT EXISTS applications (
     app_id BIGINT NOT NULL PRIMARY KEY,
     token VARCHAR(26) CHARACTER SET ascii COLLATE ascii_bin NOT NULL UNIQUE,
     name VARCHAR(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
+    quota_chats BIGINT,
     quota_messages BIGINT,
     quota_bytes BIGINT,
     idem_salt BINARY(32) NOT NULL,

@@ -6,6 +6,7 @@ CREATE TABLE applications (
     app_id INTEGER NOT NULL PRIMARY KEY,
     token TEXT NOT NULL UNIQUE,
     name TEXT NOT NULL,
+    quota_chats INTEGER,
     quota_messages INTEGER,
     quota_bytes INTEGER,
     idem_salt BLOB NOT NULL,

@@ -4,6 +4,7 @@ use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use http::Method;
 use serde_json::{Value, json};
 use testkit::client::application_of;
+use testkit::response::Response;
 
 #[tokio::test]
 async fn applications_are_listed_in_pages_newest_last() {
@@ -100,7 +101,8 @@ async fn an_application_that_has_used_its_quota_can_still_read_edit_and_delete()
     let system = start_system().await;
     let chat = system.create_chat().await;
     let (application, messages) = (application_of(&chat), format!("{chat}/messages"));
-    let limit_when_used = async |used: Value, limits: Value| {
+    let limit_when_used = async |used: Value, mut limits: Value| {
+        limits["chats"] = Value::Null;
         system
             .get_until(application, |shown| shown.body["used"] == used)
             .await;
@@ -168,7 +170,10 @@ async fn only_the_admin_key_can_set_a_quota() {
     let refused = set(own_key, limits.clone()).await;
     refused.expect_problem(403, "forbidden");
     let limited = set(ADMIN_KEY, limits).await.expect(200);
-    assert_eq!(limited.body["quota"], json!({ "messages": 5, "bytes": 0 }));
+    assert_eq!(
+        limited.body["quota"],
+        json!({ "chats": null, "messages": 5, "bytes": 0 })
+    );
     for (invalid, fields) in [
         (json!({}), vec!["messages", "bytes"]),
         (json!({ "messages": 5 }), vec!["bytes"]),
@@ -179,5 +184,25 @@ async fn only_the_admin_key_can_set_a_quota() {
         (json!({ "messages": 5, "bytes": 1.5 }), vec!["bytes"]),
     ] {
         set(ADMIN_KEY, invalid).await.expect_invalid(&fields);
+    }
+}
+
+#[tokio::test]
+async fn a_quota_limits_the_number_of_chats() {
+    let system = start_system().await;
+    let chat = system.create_chat().await;
+    let application = application_of(&chat);
+    let (quota, chats) = (
+        format!("{application}/quota"),
+        format!("{application}/chats"),
+    );
+    // The usage of all kinds is counted together.
+    system.create_message(&chat, "a").await;
+    let is_counted = |shown: &Response| shown.body["used"]["messages"] == 1;
+    system.get_until(application, is_counted).await;
+    for (limit, status) in [(1, 403), (2, 201)] {
+        let limits = json!({ "chats": limit, "messages": null, "bytes": null });
+        system.put(&quota, limits).await.expect(200);
+        system.post(&chats, json!({})).await.expect(status);
     }
 }

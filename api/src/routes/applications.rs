@@ -57,10 +57,11 @@ impl RequestBody for NewApplication {
 
 impl RequestBody for Quota {
     const NAME: &'static str = "QuotaBody";
-    const ABOUT: &'static str = "Both fields must be sent; null means no limit.";
+    const ABOUT: &'static str = "Null means no limit, and so does leaving out chats.";
 
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
+            chats: fields.optional("chats"),
             messages: fields.required::<Option<u64>>("messages").flatten(),
             bytes: fields
                 .about("The size of all texts, names and metadata in UTF-8.")

@@ -62,7 +62,7 @@ pub enum Error {
     /// The application may not store as much more as the request needs. Nothing was stored.
     #[error("this would exceed the quota of {limit} {unit}, of which {used} are used")]
     QuotaExceeded {
-        /// `messages` or `bytes`.
+        /// `chats`, `messages` or `bytes`.
         unit: &'static str,
         limit: u64,
         used: u64,

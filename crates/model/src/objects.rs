@@ -30,14 +30,15 @@ pub struct Application {
 /// The most that an application may store. `None`: no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota {
+    pub chats: Option<u64>,
     pub messages: Option<u64>,
     pub bytes: Option<u64>,
 }
 
-/// How many messages an application stores, and how many bytes its chats and messages have
-/// (`text_bytes`).
+/// How many chats and messages an application stores, and how many bytes they have (`text_bytes`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
+    pub chats: u64,
     pub messages: u64,
     pub bytes: u64,
 }

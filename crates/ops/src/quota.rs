@@ -11,7 +11,7 @@ use model::error::{Error, Result};
 use model::{Application, Quota, TenantId, Usage, clock};
 
 impl Ops {
-    /// Sets both limits. They apply to the next request.
+    /// Sets all limits. They apply to the next request.
     pub async fn set_quota(&self, tenant: TenantId, quota: Quota) -> Result<Application> {
         let token = self.application(tenant).await?.token;
         let set = self
@@ -47,6 +47,7 @@ impl Ops {
 /// so that an application can always delete.
 fn exceeded(quota: Quota, used: Usage, adds: Usage) -> Option<Error> {
     let limits = [
+        ("chats", quota.chats, used.chats, adds.chats),
         ("messages", quota.messages, used.messages, adds.messages),
         ("bytes", quota.bytes, used.bytes, adds.bytes),
     ];
@@ -62,7 +63,11 @@ mod tests {
 
     #[test]
     fn only_what_adds_more_than_is_left_exceeds_a_quota() {
-        let usage = |messages, bytes| Usage { messages, bytes };
+        let usage = |messages, bytes| Usage {
+            chats: 0,
+            messages,
+            bytes,
+        };
         for (messages, bytes, used, adds, expected) in [
             (None, None, usage(1_000, 1_000), usage(1, 100), None),
             (Some(10), None, usage(9, 0), usage(1, 100), None),
@@ -76,7 +81,11 @@ mod tests {
             (None, Some(10), usage(5, 11), usage(0, 0), None),
             (Some(0), Some(0), usage(0, 0), usage(1, 1), Some("messages")),
         ] {
-            let quota = Quota { messages, bytes };
+            let quota = Quota {
+                chats: None,
+                messages,
+                bytes,
+            };
             let unit = exceeded(quota, used, adds).map(|error| match error {
                 Error::QuotaExceeded { unit, .. } => unit,
                 other => panic!("unexpected error: {other}"),

@@ -79,6 +79,7 @@ impl NewChat {
     pub(crate) fn usage(&self) -> Usage {
         let Self { name, metadata } = self;
         Usage {
+            chats: 1,
             messages: 0,
             bytes: chat_bytes(name, metadata) as u64,
         }
@@ -94,6 +95,7 @@ impl NewMessage {
             created_at: _,
         } = self;
         Usage {
+            chats: 0,
             messages: 1,
             bytes: Message::text_bytes(Some(content), metadata.as_ref(), fixed) as u64,
         }
@@ -218,7 +220,7 @@ fn chat_bytes(name: &Option<Name>, metadata: &Option<Metadata>) -> usize {
 
 fn growth(bytes_before: usize, bytes_after: usize) -> Usage {
     Usage {
-        messages: 0,
         bytes: bytes_after.saturating_sub(bytes_before) as u64,
+        ..Usage::default()
     }
 }

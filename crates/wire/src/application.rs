@@ -25,7 +25,12 @@ impl From<model::Application> for Application {
             token,
             name,
             chats_count,
-            quota: model::Quota { messages, bytes },
+            quota:
+                model::Quota {
+                    chats,
+                    messages,
+                    bytes,
+                },
             used,
             created_at,
             updated_at,
@@ -34,7 +39,11 @@ impl From<model::Application> for Application {
             token: token.as_str().to_owned(),
             name: name.into(),
             chats_count,
-            quota: Quota { messages, bytes },
+            quota: Quota {
+                chats,
+                messages,
+                bytes,
+            },
             used: Usage {
                 messages: used.messages,
                 bytes: used.bytes,
@@ -49,6 +58,7 @@ impl From<model::Application> for Application {
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Quota {
+    pub chats: Option<u64>,
     pub messages: Option<u64>,
     pub bytes: Option<u64>,
 }

@@ -123,8 +123,12 @@ impl ChatApi {
             return Ok(());
         }
         let request = self.request(Method::PUT, &format!("/{}/quota", application.token));
-        let Quota { messages, bytes } = quota;
-        let body = json!({ "messages": messages, "bytes": bytes });
+        let Quota {
+            chats,
+            messages,
+            bytes,
+        } = quota;
+        let body = json!({ "chats": chats, "messages": messages, "bytes": bytes });
         send(request.json(&body)).await.map(drop)
     }
 

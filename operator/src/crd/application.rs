@@ -67,6 +67,10 @@ pub enum DeletionPolicy {
 /// The most that an application may store.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quota {
+    /// Number of chats.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub chats: Option<i64>,
     /// Number of messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]

@@ -197,15 +197,18 @@ fn the_quota_of_an_application_is_that_of_its_resource() {
         let (_, key) = wait_for_key(&namespace, "billing", "").await;
         for (quota, expected) in [
             (
-                json!({ "messages": 5, "bytes": 7 }),
-                json!({ "messages": 5, "bytes": 7 }),
+                json!({ "chats": 3, "messages": 5, "bytes": 7 }),
+                json!({ "chats": 3, "messages": 5, "bytes": 7 }),
             ),
             // In a merge patch, null removes a field.
             (
                 json!({ "messages": null }),
-                json!({ "messages": null, "bytes": 7 }),
+                json!({ "chats": 3, "messages": null, "bytes": 7 }),
             ),
-            (json!(null), json!({ "messages": null, "bytes": null })),
+            (
+                json!(null),
+                json!({ "chats": null, "messages": null, "bytes": null }),
+            ),
         ] {
             let change = json!({ "spec": { "quota": quota } });
             patch(&namespace, "billing", change).await.unwrap();

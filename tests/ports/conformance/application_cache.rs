@@ -165,6 +165,7 @@ pub(crate) async fn a_new_quota_applies_to_the_next_request_in_every_process(
     };
     assert!(matches!(send().await, Error::NotFound));
     let quota = Quota {
+        chats: Some(3),
         messages: Some(0),
         bytes: None,
     };

@@ -242,7 +242,11 @@ pub(crate) async fn a_quota_can_be_changed_and_removed(store: Store) {
         (None, None),
     ];
     for (messages, bytes) in limits {
-        let quota = Quota { messages, bytes };
+        let quota = Quota {
+            chats: bytes,
+            messages,
+            bytes,
+        };
         assert!(retry(|| store.applications.set_quota(tenant.id, quota, NOW)).await);
         let shown = store
             .applications

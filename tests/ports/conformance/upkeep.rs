@@ -98,7 +98,9 @@ pub(crate) async fn an_application_uses_the_bytes_of_its_chats_and_messages(stor
     let tenant = Tenant::with_chats(&store, 2).await;
     let used = async || {
         store.fold().await;
-        let Usage { messages, bytes } = tenant.used().await;
+        let Usage {
+            messages, bytes, ..
+        } = tenant.used().await;
         (messages, bytes)
     };
     let chat = "chat 1".len() as u64;
@@ -322,6 +324,7 @@ pub(crate) async fn an_audit_finds_a_wrong_count_and_a_repair_corrects_it(store:
     store.fold().await;
     assert_eq!(drifts(&tenant).await.0, []);
     let used = Usage {
+        chats: 1,
         messages: 5,
         bytes: 57,
     };

@@ -72,7 +72,7 @@ async fn messages_chats_and_applications_are_managed_from_the_command_line() {
     assert!(limited.contains(" of at most 1000000\nbytes "), "{limited}");
     assert_eq!(
         chatctl.json(&["app", "show"])["quota"],
-        json!({ "messages": 1_000_000, "bytes": null })
+        json!({ "chats": null, "messages": 1_000_000, "bytes": null })
     );
     assert!(
         chatctl

@@ -23,7 +23,7 @@ pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) 
     let (created_at, updated_at) = (&shown.body["created_at"], &shown.body["updated_at"]);
     let expected = json!({
         "token": token, "name": "flat", "chats_count": 0,
-        "quota": { "messages": null, "bytes": null }, "used": { "messages": 0, "bytes": 0 },
+        "quota": { "chats": null, "messages": null, "bytes": null }, "used": { "messages": 0, "bytes": 0 },
         "created_at": created_at, "updated_at": updated_at,
     });
     assert_eq!(shown.body, expected);

@@ -93,7 +93,10 @@ mod tests {
                 idem_salt: [0; 32],
                 keys: Vec::new(),
                 quota: Quota::default(),
-                used: Usage { messages, bytes: 0 },
+                used: Usage {
+                    messages,
+                    ..Usage::default()
+                },
             }))
         }
     }

@@ -19,10 +19,11 @@ use sqlx::any::AnyRow;
 use std::cmp::Reverse;
 
 /// In the order of the fields of `ApplicationRow`.
-pub(super) const COLUMNS: [&str; 11] = [
+pub(super) const COLUMNS: [&str; 12] = [
     "app_id",
     "token",
     "name",
+    "quota_chats",
     "quota_messages",
     "quota_bytes",
     "idem_salt",
@@ -51,14 +52,15 @@ fn application_columns() -> String {
 /// The columns that `quota_and_usage` reads from `applications a`. The usage does not include the
 /// ledger, which can contain an entry for each chat of the application.
 fn quota_columns() -> String {
-    let total = |column| {
+    let folded = |kind, column| {
         format!(
             "COALESCE((SELECT {column} FROM counts \
-             WHERE kind = {KIND_TOTAL} AND app_id = a.app_id AND chat_number = 0), 0)"
+             WHERE kind = {kind} AND app_id = a.app_id AND chat_number = 0), 0)"
         )
     };
-    let (n, bytes) = (total("n"), total("bytes"));
-    format!("a.quota_messages, a.quota_bytes, {n}, {bytes}")
+    let chats = folded(KIND_CHATS, "n");
+    let (messages, bytes) = (folded(KIND_TOTAL, "n"), folded(KIND_TOTAL, "bytes"));
+    format!("a.quota_chats, a.quota_messages, a.quota_bytes, {chats}, {messages}, {bytes}")
 }
 
 /// Rises with each change, whatever the clocks say, because a replay keeps the highest.
@@ -128,12 +130,11 @@ impl Applications for SqlStore {
     }
 
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool> {
-        let Quota { messages, bytes } = quota;
         let sql = format!(
-            "UPDATE applications SET quota_messages = ?, quota_bytes = ?, {UPDATED_AT} \
+            "UPDATE applications SET quota_chats = ?, quota_messages = ?, quota_bytes = ?, {UPDATED_AT} \
              WHERE app_id = ? AND state = {LIVE}"
         );
-        self.update_application(tenant, sql, (messages, bytes, now, now))
+        self.update_application(tenant, sql, (quota, now, now))
             .await
     }
 
@@ -256,14 +257,13 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<A
 
 pub(super) async fn insert_application(tx: &mut Tx, row: &ApplicationRow) -> Result<()> {
     let name = row.name.as_ref().map_or("", Name::as_str);
-    let quota = (row.quota.messages, row.quota.bytes);
     let idempotency = (row.idem_salt, &row.idem_key, row.idem_fingerprint);
     let times = (row.created_at, row.updated_at);
     let values = (
         row.app,
         row.token,
         name,
-        quota,
+        row.quota,
         idempotency,
         row.state,
         times,
@@ -388,11 +388,9 @@ fn application(row: &mut ColumnReader<'_>) -> Result<Application> {
 }
 
 fn quota_and_usage(row: &mut ColumnReader<'_>) -> Result<(Quota, Usage)> {
-    let quota = Quota {
-        messages: row.get::<Option<i64>>()?.map(i64::cast_unsigned),
-        bytes: row.get::<Option<i64>>()?.map(i64::cast_unsigned),
-    };
+    let quota = row.quota()?;
     let used = Usage {
+        chats: row.count()?,
         messages: row.count()?,
         bytes: row.count()?,
     };

@@ -8,7 +8,7 @@ use super::decode::{counted_columns, state_code};
 use model::rows::{Count, CountKey};
 use model::{
     AppId, Author, ChatKey, Content, Fingerprint, KeyId, MessageKey, Metadata, Millis, Name,
-    Number, Rev, Scope, State, TenantId, Token, Uid, User,
+    Number, Quota, Rev, Scope, State, TenantId, Token, Uid, User,
 };
 
 pub(super) trait Bind {
@@ -80,6 +80,12 @@ impl Bind for MessageKey {
 impl Bind for CountKey {
     fn bind_to(&self, query: SqlQuery) -> SqlQuery {
         counted_columns(*self).bind_to(query)
+    }
+}
+
+impl Bind for Quota {
+    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+        (self.chats, self.messages, self.bytes).bind_to(query)
     }
 }
 

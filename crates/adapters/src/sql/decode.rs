@@ -3,8 +3,8 @@
 use model::error::{Error, Result};
 use model::rows::{Count, CountKey};
 use model::{
-    AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number, Rev,
-    Scope, State, Token, Uid,
+    AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number,
+    Quota, Rev, Scope, State, Token, Uid,
 };
 use ports::StoredRequest;
 use sqlx::any::AnyRow;
@@ -91,6 +91,16 @@ impl<'r> ColumnReader<'r> {
     pub(super) fn count(&mut self) -> Result<u64> {
         let value: i64 = self.get()?;
         Ok(u64::try_from(value).unwrap_or(0))
+    }
+
+    /// Reads `quota_chats`, `quota_messages` and `quota_bytes`.
+    pub(super) fn quota(&mut self) -> Result<Quota> {
+        let mut limit = || Ok::<_, Error>(self.get::<Option<i64>>()?.map(i64::cast_unsigned));
+        Ok(Quota {
+            chats: limit()?,
+            messages: limit()?,
+            bytes: limit()?,
+        })
     }
 
     /// Reads the position and the mark of a change.

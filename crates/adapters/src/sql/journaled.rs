@@ -6,7 +6,7 @@ use super::{SqlStore, Tx};
 use backon::Retryable;
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
-use model::{AppId, Name, Quota, Scope, State, Uid, clock};
+use model::{AppId, Name, Scope, State, Uid, clock};
 use ports::Journal;
 use ports::retry::PAUSES;
 use std::sync::Arc;
@@ -89,10 +89,7 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
         app: row.app()?,
         token: row.token()?,
         name: row.text(Name::from_stored)?,
-        quota: Quota {
-            messages: row.get::<Option<i64>>()?.map(i64::cast_unsigned),
-            bytes: row.get::<Option<i64>>()?.map(i64::cast_unsigned),
-        },
+        quota: row.quota()?,
         idem_salt: row.salt()?,
         idem_key: row.get()?,
         idem_fingerprint: row.fingerprint()?,
@@ -118,11 +115,11 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
 pub(super) async fn restore_application(tx: &mut Tx, row: &ApplicationRow) -> Result<()> {
     let lock = tx.dialect().lock;
     let name = row.name.as_ref().map_or("", Name::as_str);
-    let changing = (name, row.quota.messages, row.quota.bytes, row.idem_salt);
+    let changing = (name, row.quota, row.idem_salt);
     let sql = format!("SELECT app_id FROM applications WHERE app_id = ?{lock}");
     if tx.fetch_optional(sql, row.app).await?.is_some() {
         let sql = format!(
-            "UPDATE applications SET name = ?, quota_messages = ?, quota_bytes = ?, idem_salt = ?, \
+            "UPDATE applications SET name = ?, quota_chats = ?, quota_messages = ?, quota_bytes = ?, idem_salt = ?, \
              idem_fingerprint = ?, state = ?, updated_at = ? \
              WHERE app_id = ? AND state = {LIVE} AND (updated_at <= ? OR ? <> {LIVE})"
         );

@@ -72,6 +72,7 @@ pub(super) async fn everything_comes_back_also_behind_newer_entries(
     let new_chat = system.new_chat().await;
     let (name, later) = (Name::parse("renamed").unwrap(), clock::now());
     let quota = Quota {
+        chats: Some(3),
         messages: Some(7),
         bytes: None,
     };

@@ -110,10 +110,12 @@ mod tests {
                 },
             ],
             quota: Quota {
+                chats: Some(3),
                 messages: Some(5),
                 bytes: None,
             },
             used: Usage {
+                chats: 2,
                 messages: 6,
                 bytes: 7,
             },
