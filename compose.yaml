@@ -39,7 +39,6 @@ services:
       # to keys, and set CHAT_ADMIN_KEY and a random CHAT_SIGNING_KEY.
       CHAT_AUTH_MODE: none-on-any-address
       CHAT_SIGNING_KEY: only-for-a-chat-that-needs-no-keys
-      CHAT_RATE_LIMIT: "off"
       CHAT_PAGE: "on"
     read_only: true
     ports:

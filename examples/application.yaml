@@ -6,3 +6,4 @@ spec:
   chatSystemName: acme       # in the same namespace; immutable
   deletionPolicy: Retain     # Retain: deleting this resource deletes no data | Delete: it deletes the application with all data
   quota: {chats: 100000, messages: 10000000, bytes: 5000000000}   # the most that the application may store; absent: no limit
+  rateLimit: {keyRequestsPerSecond: 20000}   # like api.rateLimit of the ChatSystem, whose rates apply where one is absent

@@ -46,7 +46,7 @@ spec:
       mode: Keys
       adminKeySecretRef: {name: acme-admin, key: key} # absent: applications cannot be created
       signingKeySecretRef: {name: acme-signing-key, key: key} # absent: the operator creates the Secret
-    rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50}
+    rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50, keyRequestsPerSecond: 5000, usersRequestsPerSecond: 5000}
     trustedProxies: 1              # number of proxies in front that append to X-Forwarded-For
     page: true                     # the web page on which people use the chat; default: false
     corsOrigins: [https://app.example.com] # origins whose pages may call the API

@@ -29,7 +29,7 @@ pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: u8) -> 
             tracing::warn!(
                 entry,
                 "an entry of X-Forwarded-For is not an IP address; \
-                 such requests count against the rate limit of the proxy's address"
+                 such requests count as those of the proxy's address"
             );
         });
         peer

@@ -255,6 +255,15 @@ impl From<Error> for HttpProblem {
                 tracing::info!(why, "refused: busy");
                 Self::new(ProblemType::Busy, "nothing was stored, try again").retry_after_s(1)
             }
+            Error::OverShare(pool) => Self::new(
+                ProblemType::RateLimited,
+                format!(
+                    "nothing was done: you or your application have too much in progress ({}); \
+                     send fewer requests at the same time, and read their responses",
+                    pool.as_str()
+                ),
+            )
+            .retry_after_s(1),
             Error::Unroutable => Self::new(
                 ProblemType::Unroutable,
                 "nothing was stored, try again with the same Idempotency-Key",

@@ -1,73 +1,86 @@
 //! Counts requests against the rate limits, and writes the headers that say how many requests are
 //! left (<https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/>).
 //!
-//! A request counts first against the limits of its client address. It counts against those of its
-//! application, or of the user who sent it, only after authentication, so that a client cannot use
-//! up the limit of another application or user.
+//! A request counts only after authentication, so that a client cannot use up the limit of another
+//! one.
 
 use crate::auth_failures::refuse_unless_allowed;
 use crate::context::{NamedVerdict, RequestContext};
 use crate::error::HttpProblem;
 use crate::state::ApiState;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use model::rates::{Rate, Rates, Verdict};
-use model::{AppId, User, bucket_address, clock};
+use model::rates::{Rate, Verdict};
+use model::{UserId, clock};
+use ops::Caller;
 use std::fmt::Write;
-use std::net::IpAddr;
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
-/// The name of the rate limit that counts only POST requests.
+/// The names of rate limits that are treated specially.
 const CREATE: &str = "create";
+const USERS: &str = "users";
 
-#[derive(Clone, Copy)]
-pub(crate) enum RateLimitKey<'a> {
-    Client(IpAddr),
-    Application(AppId),
-    User(AppId, &'a User),
-}
-
-impl RateLimitKey<'_> {
-    fn sender(self) -> &'static str {
-        match self {
-            Self::Client(_) => "this client address",
-            Self::Application(_) => "this application",
-            Self::User(..) => "this user",
-        }
-    }
-
-    fn text(self) -> String {
-        match self {
-            Self::Client(address) => format!("address:{}", bucket_address(address)),
-            Self::Application(app) => format!("application:{}", app.get()),
-            Self::User(app, user) => format!("user:{}:{}", app.get(), user.as_str()),
-        }
-    }
-}
-
-/// Counts the request against the rate limits of `key`. Fails if one is exceeded.
+/// Counts a request of a user, or else of a key. Fails if a limit is exceeded. Without keys, all
+/// requests for an application count like those of one key.
 pub(crate) async fn count(
     api: &ApiState,
     context: &RequestContext,
-    key: RateLimitKey<'_>,
+    caller: &Caller,
+    user: Option<UserId>,
 ) -> Result<(), HttpProblem> {
-    let Rates { general, create } = api.settings.rates;
-    let create = create.filter(|_| context.method == Method::POST);
-    let rates: Vec<(&'static str, Rate)> = [("general", general), (CREATE, create)]
-        .into_iter()
-        .filter_map(|(name, rate)| Some((name, rate?)))
-        .collect();
+    let rates = caller.rate_limit.or(api.settings.rates);
+    let app = caller.tenant.app().get();
+    let Some(user) = user else {
+        // An import that uses up the rate of its key must not stop logins.
+        let name = if context.route.ends_with("/tokens") {
+            "tokens"
+        } else {
+            "key"
+        };
+        let key = || {
+            caller
+                .key
+                .map_or_else(|| format!("key:{app}"), |id| format!("key:{id}"))
+        };
+        return take(api, context, "this key", key, &[(name, rates.key)]).await;
+    };
+    let create = rates.create.filter(|_| context.method == Method::POST);
+    let own = [("general", rates.general), (CREATE, create)];
+    take(api, context, "this user", || format!("user:{user}"), &own).await?;
+    // Afterwards, so that what one user is refused does not count for the others.
+    let key = || format!("application:{app}");
+    take(
+        api,
+        context,
+        "this application",
+        key,
+        &[(USERS, rates.users)],
+    )
+    .await
+}
+
+async fn take(
+    api: &ApiState,
+    context: &RequestContext,
+    sender: &str,
+    key: impl FnOnce() -> String,
+    rates: &[(&'static str, Option<Rate>)],
+) -> Result<(), HttpProblem> {
+    let rates = rates
+        .iter()
+        .filter_map(|(name, rate)| Some((*name, (*rate)?)));
+    let rates: Vec<(&'static str, Rate)> = rates.collect();
     if rates.is_empty() {
         return Ok(());
     }
-    let verdicts = api
-        .limiter
-        .take_each(&key.text(), &rates, clock::now())
-        .await;
+    let verdicts = api.limiter.take_each(&key(), &rates, clock::now()).await;
     for ((name, rate), verdict) in rates.into_iter().zip(verdicts) {
-        context.record(|record| keep_strictest(&mut record.verdicts, (name, verdict)));
+        // A user must not learn how busy the others are.
+        if name != USERS || !verdict.allowed {
+            context.record(|record| record.verdicts.push((name, verdict)));
+        }
         refuse_unless_allowed(verdict, || {
-            let (sender, per_second) = (key.sender(), rate.burst() / u64::from(Rate::WINDOW_S));
+            let per_second = rate.requests_per_second();
             let requests = if name == CREATE {
                 "POST requests"
             } else {
@@ -79,18 +92,6 @@ pub(crate) async fn count(
         })?;
     }
     Ok(())
-}
-
-/// Adds a verdict, unless a stricter one of the same limit is known.
-fn keep_strictest(known: &mut Vec<NamedVerdict>, (name, verdict): NamedVerdict) {
-    match known.iter_mut().find(|(known, _)| *known == name) {
-        None => known.push((name, verdict)),
-        Some((_, known)) => {
-            if (verdict.allowed, verdict.remaining) < (known.allowed, known.remaining) {
-                *known = verdict;
-            }
-        }
-    }
 }
 
 /// Writes how many requests each limit still allows. Without limits, no headers are written.
@@ -117,45 +118,6 @@ pub(crate) fn write_headers(verdicts: &[NamedVerdict], headers: &mut HeaderMap) 
         headers.insert(
             name,
             HeaderValue::try_from(text).expect("names and numbers are visible ASCII"),
-        );
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_in_one_ipv6_network_share_a_bucket() {
-        let bucket = |text: &str| RateLimitKey::Client(text.parse().unwrap()).text();
-        assert_eq!(bucket("2001:db8::1"), bucket("2001:db8::ffff:1"));
-        assert_ne!(bucket("2001:db8::1"), bucket("2001:db8:0:1::1"));
-        assert_eq!(bucket("::ffff:1.2.3.4"), bucket("1.2.3.4"));
-    }
-
-    #[test]
-    fn headers_show_the_strictest_verdict_of_each_limit() {
-        let verdict = |remaining| Verdict {
-            allowed: true,
-            limit: 20,
-            remaining,
-            reset_ms: 1_001,
-            retry_after_ms: 0,
-        };
-        let mut verdicts = Vec::new();
-        for remaining in [9, 4, 7] {
-            keep_strictest(&mut verdicts, ("general", verdict(remaining)));
-        }
-        keep_strictest(&mut verdicts, ("create", verdict(1)));
-        let mut headers = HeaderMap::new();
-        write_headers(&verdicts, &mut headers);
-        assert_eq!(
-            headers[RATE_LIMIT_POLICY],
-            "\"general\";q=20;w=2, \"create\";q=20;w=2"
-        );
-        assert_eq!(
-            headers[RATE_LIMIT],
-            "\"general\";r=4;t=2, \"create\";r=1;t=2"
         );
     }
 }

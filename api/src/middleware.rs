@@ -1,4 +1,4 @@
-//! The middleware of every route: context, load shedding, rate limits, timeout, panics, response
+//! The middleware of every route: context, timeout, the end of access, panics, response
 //! headers, access log, metrics and traces.
 //!
 //! This is one middleware instead of a stack of layers, so that the order of the steps is easy to
@@ -8,12 +8,13 @@ use crate::client_address::client_address;
 use crate::context::{NamedVerdict, REQUEST_TIMEOUT, RequestContext};
 use crate::error::HttpProblem;
 use crate::host_and_origin::{refuse_foreign_forms, refuse_foreign_pages};
-use crate::limits::{self, RateLimitKey};
+use crate::limits;
 use crate::paths;
 use crate::state::ApiState;
 use crate::trace_context::{
     REQUEST_ID, TRACEPARENT, caller_traceparent, new_traceparent, request_id,
 };
+use crate::unsent::count_unsent;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -25,13 +26,17 @@ use process::Connection;
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::traces;
+use tokio::time::{sleep, timeout_at};
 use wire::ProblemType;
 
 /// The status in logs and metrics if the client disconnects before the response, as in nginx.
 const DISCONNECTED: u16 = 499;
 /// Maximum size of path, query and headers together.
 const MAX_HEAD_BYTES: usize = 32 * 1024;
+/// How often a request that lasts is checked for whether its access has ended.
+const ACCESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// `route` names the route in logs and metrics.
 pub(crate) async fn handle(
@@ -52,6 +57,7 @@ pub(crate) async fn handle(
     let untraced = || new_traceparent(caller, id, clock::random_u64());
     let context = Arc::new(RequestContext::new(
         request.method().clone(),
+        route,
         request_id(headers, id),
         span.traceparent().unwrap_or_else(untraced),
         client,
@@ -59,13 +65,13 @@ pub(crate) async fn handle(
     request.extensions_mut().insert(Arc::clone(&context));
     let mut access = Access {
         context,
-        route,
         span,
         status: DISCONNECTED,
     };
 
     let context = &access.context;
     let response = run_handler(&api, context, request, next).await;
+    let response = response.and_then(|response| count_unsent(&api, context, response));
     let verdicts = context.record(|record| std::mem::take(&mut record.verdicts));
     let mut response = complete_response(response.into_response(), context, &verdicts);
     paths::add_prefix(response.headers_mut(), &prefix);
@@ -77,7 +83,6 @@ pub(crate) async fn handle(
 /// its connection ends.
 struct Access {
     context: Arc<RequestContext>,
-    route: Arc<str>,
     span: traces::Span,
     status: u16,
 }
@@ -88,16 +93,17 @@ impl Drop for Access {
         let record = context.record(std::mem::take);
         let elapsed = context.started.elapsed();
         let method = context.method.as_str();
-        telemetry::metrics::http_request(method, &self.route, status, elapsed.as_secs_f64());
+        telemetry::metrics::http_request(method, &context.route, status, elapsed.as_secs_f64());
         tracing::info!(
             target: "chat::access",
             request_id = context.request_id,
             method,
-            route = &*self.route,
+            route = &*context.route,
             status,
             duration_ms = elapsed.as_secs_f64() * 1_000.0,
             app.id = record.tenant.map(AppId::get),
             key_id = record.key.map(tracing::field::display),
+            user_id = record.user.map(tracing::field::display),
             client = %context.client.to_canonical(),
             trace_id = self.span.trace_id(),
             "request ended"
@@ -106,8 +112,7 @@ impl Drop for Access {
     }
 }
 
-/// Runs the handler, unless a limit is exceeded, and turns a timeout or a panic into an error
-/// response.
+/// Runs the handler, and turns a timeout, the end of its access or a panic into an error response.
 async fn run_handler(
     api: &ApiState,
     context: &RequestContext,
@@ -118,27 +123,49 @@ async fn run_handler(
     refuse_foreign_pages(&api.settings, request.uri(), request.headers())?;
     let origins = &api.settings.cors_origins;
     refuse_foreign_forms(origins, request.method(), request.uri(), request.headers())?;
-    let permit = api.acquire_permit()?;
-    context.record(|record| record.permit = Some(permit));
-    limits::count(api, context, RateLimitKey::Client(context.client)).await?;
     // A cancelled handler leaves no command half accepted, because `Ops` accepts each command in
     // its own task.
     let handler = AssertUnwindSafe(next.run(request)).catch_unwind();
-    match tokio::time::timeout(REQUEST_TIMEOUT, handler).await {
-        Ok(Ok(response)) => Ok(response),
-        Ok(Err(_panic)) => {
-            tracing::error!(request_id = context.request_id, "a handler panicked");
-            Err(HttpProblem::from_status(StatusCode::INTERNAL_SERVER_ERROR))
+    let handled = tokio::select! {
+        biased;
+        handled = context.work.clone().run(handler) => handled,
+        problem = supervise(api, context) => return Err(problem),
+    };
+    let response = handled.map_err(|_panic| {
+        tracing::error!(request_id = context.request_id, "a handler panicked");
+        HttpProblem::from_status(StatusCode::INTERNAL_SERVER_ERROR)
+    })?;
+    // Pools do not know why the access has ended.
+    match context.record(|record| record.refusal.take()) {
+        Some(refusal) if response.status() == StatusCode::UNAUTHORIZED => Err(refusal),
+        _ => Ok(response),
+    }
+}
+
+/// Returns when the handler has to be cancelled.
+async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
+    sleep(ACCESS_INTERVAL).await;
+    let checking = async {
+        loop {
+            match context.check_access(api).await {
+                Ok(()) => sleep(ACCESS_INTERVAL).await,
+                Err(refusal) if context.method.is_safe() => return refusal,
+                // Only the handler knows whether it has changed something already.
+                Err(_) => std::future::pending().await,
+            }
         }
-        Err(_) if context.method.is_safe() => Err(HttpProblem::new(
+    };
+    match timeout_at(context.started + REQUEST_TIMEOUT, checking).await {
+        Ok(refusal) => refusal,
+        Err(_) if context.method.is_safe() => HttpProblem::new(
             ProblemType::Timeout,
             "the server has not finished within 15 seconds; try again later",
-        )),
-        Err(_) => Err(HttpProblem::new(
+        ),
+        Err(_) => HttpProblem::new(
             ProblemType::OutcomeUnknown,
             "the server has not finished within 15 seconds; check whether the request was carried out",
         )
-        .retry_after_s(1)),
+        .retry_after_s(1),
     }
 }
 

@@ -16,6 +16,7 @@ pub struct ApiSettings {
     pub path_prefix: Option<String>,
     /// Origins of web pages that may call the API from a browser; empty by default.
     pub cors_origins: Vec<String>,
+    pub max_connections: u32,
     /// The maximum number of streams and waiting polls.
     pub max_streams: u32,
     /// Internal networks that webhooks may reach.
@@ -39,6 +40,7 @@ impl ApiSettings {
             trusted_proxies: serving.trusted_proxies,
             path_prefix: serving.path_prefix.clone(),
             cors_origins: serving.cors_origins.clone(),
+            max_connections: serving.max_connections,
             max_streams: serving.max_streams,
             webhook_networks: webhooks.networks.clone(),
             page: page == Switch::On,

@@ -1,49 +1,60 @@
-//! The state that all requests share, and the limits on what they may take together.
+//! The state that all requests share, and the pools that limit what they may take.
 
 use crate::auth_failures::AuthFailures;
-use crate::error::HttpProblem;
+use crate::known_keys::KnownKeys;
 use crate::settings::ApiSettings;
-use crate::streams::StreamPermits;
+use admission::Pool;
+use model::PoolKind;
 use ops::Ops;
 use ports::Limiter;
 use std::sync::Arc;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use wire::ProblemType;
 
 pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
-/// Requests processed concurrently. Further requests are refused with 503, not queued.
-const MAX_IN_FLIGHT: usize = 512;
+pub(crate) const STREAMS_PER_USER: usize = 10;
+/// Requests processed concurrently. Further requests are refused, not queued.
+const MAX_REQUESTS: usize = 1_000;
+const MIB: usize = 1024 * 1024;
 
 pub(crate) struct ApiState {
     pub(crate) ops: Ops,
     pub(crate) limiter: Arc<dyn Limiter>,
     pub(crate) settings: ApiSettings,
     pub(crate) auth_failures: AuthFailures,
-    /// A permit for each byte of the bodies that have not arrived completely.
-    pub(crate) body_memory: Semaphore,
-    in_flight: Arc<Semaphore>,
-    pub(crate) streams: StreamPermits,
+    pub(crate) known_keys: KnownKeys,
+    pub(crate) pools: Pools,
+}
+
+/// One for each of these kinds.
+pub(crate) struct Pools {
+    pub(crate) authentications: Pool,
+    pub(crate) anonymous_bodies: Pool,
+    pub(crate) requests: Pool,
+    pub(crate) body_bytes: Pool,
+    pub(crate) response_bytes: Pool,
+    pub(crate) streams: Pool,
 }
 
 impl ApiState {
     pub(crate) fn new(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Self {
+        // A connection with a request cannot be closed for a new one. So one application and all
+        // anonymous clients together must have fewer requests than there are connections.
+        let requests = MAX_REQUESTS.min(settings.max_connections as usize);
+        let streams = Pool::new(PoolKind::Streams, settings.max_streams as usize);
+        let pools = Pools {
+            authentications: Pool::new(PoolKind::Authentications, requests),
+            anonymous_bodies: Pool::new(PoolKind::AnonymousBodies, requests.div_ceil(16)),
+            requests: Pool::new(PoolKind::Requests, requests),
+            body_bytes: Pool::new(PoolKind::BodyBytes, 32 * MIB),
+            response_bytes: Pool::new(PoolKind::ResponseBytes, 64 * MIB),
+            streams: streams.with_max_per_user(STREAMS_PER_USER),
+        };
         Self {
-            streams: StreamPermits::new(settings.max_streams),
             ops,
             limiter,
             settings,
             auth_failures: AuthFailures::default(),
-            body_memory: Semaphore::new(MAX_IN_FLIGHT * MAX_BODY_BYTES),
-            in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
+            known_keys: KnownKeys::default(),
+            pools,
         }
-    }
-
-    /// A permit to process a request. Fails if too many requests are processed concurrently.
-    pub(crate) fn acquire_permit(&self) -> Result<OwnedSemaphorePermit, HttpProblem> {
-        let permit = Arc::clone(&self.in_flight).try_acquire_owned();
-        permit.map_err(|_| {
-            let detail = "too many concurrent requests, nothing was done";
-            HttpProblem::new(ProblemType::Busy, detail).retry_after_s(1)
-        })
     }
 }

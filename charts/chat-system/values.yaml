@@ -66,8 +66,9 @@ api:
     # The key that signs the tokens of users: {name, key}. Empty: the chart creates a random one, which stays after
     # `helm uninstall`. `helm template` and tools that use it (Argo CD) would replace it with every deployment, so set this for them.
     signingKeySecretRef: {}
-  # Per application and per client address. Bursts can be twice as large.
-  rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50}
+  # For each user, for the POST requests of each user, for each key, and for all users of an application together. Bursts can be
+  # twice as large.
+  rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50, keyRequestsPerSecond: 5000, usersRequestsPerSecond: 5000}
   # Number of proxies in front of the API that add the client's address to X-Forwarded-For. Empty: 1 with an Ingress or
   # HTTPRoute, otherwise 0.
   trustedProxies:

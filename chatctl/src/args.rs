@@ -212,6 +212,22 @@ pub(crate) enum AppCommand {
         #[arg(long, value_name = "N")]
         bytes: Option<u64>,
     },
+    /// Set the requests per second of the application given by --token; needs the admin key.
+    #[command(after_help = "Example:\n  chatctl app set-rate-limit --per-key 20000")]
+    SetRateLimit {
+        /// All requests of one user [default: the rate of the server]
+        #[arg(long, value_name = "N")]
+        general: Option<u64>,
+        /// The POST requests of one user [default: the rate of the server]
+        #[arg(long, value_name = "N")]
+        create: Option<u64>,
+        /// All requests with one key [default: the rate of the server]
+        #[arg(long, value_name = "N")]
+        per_key: Option<u64>,
+        /// The requests of all users together [default: the rate of the server]
+        #[arg(long, value_name = "N")]
+        users: Option<u64>,
+    },
     /// Delete an application and all its chats; cannot be undone.
     Delete {
         /// Must be given here; --token and CHATCTL_TOKEN are ignored.

@@ -18,7 +18,7 @@ use error::{Error, Result};
 use output::Output;
 use std::process::ExitCode;
 use std::time::Duration;
-use wire::{Access, NewKey, NewUserToken, Quota};
+use wire::{Access, NewKey, NewUserToken, Quota, RateLimit};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -116,6 +116,20 @@ async fn run_app_command(
                 },
             )
             .await
+        }
+        AppCommand::SetRateLimit {
+            general,
+            create,
+            per_key: key,
+            users,
+        } => {
+            let rates = RateLimit {
+                general,
+                create,
+                key,
+                users,
+            };
+            app::set_rate_limit(&selected()?, output, &rates).await
         }
         AppCommand::Delete { application: token } => {
             app::delete(&client.application(&token), output).await

@@ -70,6 +70,7 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         chats_count,
         quota,
         used,
+        rate_limit: rates,
         created_at,
         updated_at: _,
     } = application;
@@ -77,8 +78,16 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         let limit = limit.map(|limit| format!(" of at most {limit}"));
         limit.unwrap_or_default()
     };
+    let rates = [
+        ("general", rates.general),
+        ("create", rates.create),
+        ("key", rates.key),
+        ("users", rates.users),
+    ];
+    let line = |(name, rate): (_, Option<u64>)| Some(format!("\nrate     {name}={}/s", rate?));
+    let rates: String = rates.into_iter().filter_map(line).collect();
     format!(
-        "token    {}\nname     {}\nchats    {chats_count}{}\nmessages {}{}\nbytes    {}{}\ncreated  {}",
+        "token    {}\nname     {}\nchats    {chats_count}{}\nmessages {}{}\nbytes    {}{}{rates}\ncreated  {}",
         painter.bold(&escape_line(token)),
         escape_line(name),
         limit(quota.chats),

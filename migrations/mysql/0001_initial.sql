@@ -14,6 +14,7 @@ CREATE TABLE IF NOT EXISTS applications (
     quota_chats BIGINT,
     quota_messages BIGINT,
     quota_bytes BIGINT,
+    rate_limit VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin NOT NULL DEFAULT 'off',
     idem_salt BINARY(32) NOT NULL,
     idem_key VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin UNIQUE,
     idem_fingerprint BINARY(16),

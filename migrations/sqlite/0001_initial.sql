@@ -9,6 +9,7 @@ CREATE TABLE applications (
     quota_chats INTEGER,
     quota_messages INTEGER,
     quota_bytes INTEGER,
+    rate_limit TEXT NOT NULL DEFAULT 'off',
     idem_salt BLOB NOT NULL,
     idem_key TEXT UNIQUE,
     idem_fingerprint BLOB,

@@ -70,7 +70,7 @@ impl Context {
         Ok(failure.is_none())
     }
 
-    /// Creates what is missing, sets the quota, and replaces the key if this is requested or the
+    /// Creates what is missing, sets the limits, and replaces the key if this is requested or the
     /// key is not valid.
     async fn apply(&self, resource: &mut ChatApplication) -> Result<(), StepError> {
         self.write_finalizer(resource, needs_finalizer(resource))
@@ -94,8 +94,8 @@ impl Context {
     }
 
     /// Whether this is a valid key of the resource's application, and the application has the
-    /// specified quota. True while the API does not answer, because a key stays valid while the API
-    /// restarts or hibernates.
+    /// specified limits. While the API does not answer, the last result for this specification
+    /// holds, because a key stays valid while the API restarts or hibernates.
     async fn is_current(
         &self,
         resource: &ChatApplication,
@@ -106,13 +106,17 @@ impl Context {
             return Ok(false);
         }
         let Some(url) = self.api_url(system).await? else {
-            return Ok(true);
+            return Ok(status::is_ready(resource));
         };
-        let quota = chat_api::read_quota(&self.http, &url, token, key).await;
-        Ok(quota.is_err() || quota.is_ok_and(|quota| quota == Some(resource.spec.quota)))
+        Ok(
+            match chat_api::read_application(&self.http, &url, token, key).await {
+                Ok(shown) => shown.is_some_and(|shown| shown.has_limits_of(&resource.spec)),
+                Err(_) => status::is_ready(resource),
+            },
+        )
     }
 
-    /// Finds or creates the application, and sets its quota. Returns the key in the Secret if that
+    /// Finds or creates the application, and sets its limits. Returns the key in the Secret if that
     /// is valid and is not to be replaced, otherwise a new key.
     async fn apply_application(
         &self,
@@ -127,7 +131,7 @@ impl Context {
         // Before a client gets a key, so that no data is stored that a deletion would miss.
         self.write_finalizer(resource, needs_finalizer(resource))
             .await?;
-        api.set_quota(&application, resource.spec.quota).await?;
+        api.set_limits(&application, &resource.spec).await?;
 
         // The token in the Secret is not trusted: it could be that of another application.
         let token = application.token;
@@ -228,7 +232,7 @@ fn needs_finalizer(resource: &ChatApplication) -> bool {
 }
 
 /// Adds a key. `current` stays valid, so that clients can change from one to the other. An
-/// application can have two keys, so the one that `current` has replaced is revoked.
+/// application can have two keys, so the other one is revoked.
 async fn add_key(
     api: &ChatApi,
     token: &str,
@@ -237,11 +241,11 @@ async fn add_key(
     if let Some(key) = api.add_key(token).await? {
         return Ok(key);
     }
-    if let Some(replaced) = credentials::replaced_key(&api.keys(token).await?, current) {
+    for replaced in credentials::replaced_keys(&api.keys(token).await?, current) {
         api.revoke_key(token, &replaced.id).await?;
     }
     api.add_key(token).await?.ok_or_else(|| {
-        let message = "the application has two keys already: revoke the one that can only read, or that expires";
+        let message = "another client keeps adding keys to the application: revoke all of its keys";
         Failure::new("KeyLimitReached", message).into()
     })
 }

@@ -26,8 +26,8 @@ mod workers;
 
 pub use api::{Api, ApiAutoscaling, Auth, AuthMode, RateLimit};
 pub use application::{
-    ApplicationIdentity, ChatApplication, ChatApplicationSpec, ChatApplicationStatus,
-    DeletionPolicy, Quota,
+    ApplicationIdentity, ApplicationRateLimit, ChatApplication, ChatApplicationSpec,
+    ChatApplicationStatus, DeletionPolicy, Quota,
 };
 pub use backends::{
     Elasticsearch, Mysql, Numbering, NumberingMode, Rabbitmq, Redis, SecretKey, Tls, TlsMode,

@@ -78,6 +78,7 @@ fn create(file: &Path) -> std::io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::user_tokens::Issuer;
     use model::{Millis, User};
 
     #[test]
@@ -86,15 +87,15 @@ mod tests {
         let (user, expires_at) = (User::parse("ada").unwrap(), Millis::new(5_000));
         let token = signing_keys(dir.path())
             .unwrap()
-            .issue("APP", &user, None, expires_at)
+            .issue("APP", &user, Issuer::Anyone, expires_at)
             .unwrap();
         let user_after_restart =
             signing_keys(dir.path())
                 .unwrap()
-                .verify(&token, "APP", Millis::new(0));
+                .verify(&token, "APP", None, Millis::new(0));
         assert_eq!(user_after_restart, Ok((user, None)));
         std::fs::write(dir.path().join(SIGNING_KEY), "incomplete").unwrap();
         let keys = signing_keys(dir.path()).unwrap();
-        assert!(keys.verify(&token, "APP", Millis::new(0)).is_err());
+        assert!(keys.verify(&token, "APP", None, Millis::new(0)).is_err());
     }
 }

@@ -23,10 +23,7 @@ pub(crate) const VARIANTS: [(&str, Settings<'static>); 3] = [
         "without access log",
         &[("CHAT_LOG", "info,tantivy=warn,chat::access=off")],
     ),
-    (
-        "with rate limits",
-        &[("CHAT_RATE_LIMIT", "general=100000/s,create=100000/s")],
-    ),
+    ("with rate limits", &[("CHAT_RATE_LIMIT", "key=100000/s")]),
     (
         "with keys",
         &[("CHAT_AUTH_MODE", "keys"), ("CHAT_ADMIN_KEY", ADMIN_KEY)],

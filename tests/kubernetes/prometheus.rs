@@ -20,7 +20,8 @@ const MANIFEST: &str = "tests/kubernetes/prometheus.yaml";
 async fn prometheus_finds_every_pod_and_data_for_every_panel_rule_and_alert() {
     let system = System::installed().await;
     // A low rate limit, so that rejected requests have data, too.
-    system.patch(r#"{"spec": {"api": {"rateLimit": {"enabled": true, "createsPerSecond": 1}}}}"#);
+    system
+        .patch(r#"{"spec": {"api": {"rateLimit": {"enabled": true, "keyRequestsPerSecond": 2}}}}"#);
     let prometheus = install_prometheus(&system, fire_at_once).await;
     // The CronJob runs only at night.
     system.run_audit();

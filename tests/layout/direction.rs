@@ -10,9 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
 /// A package may depend only on packages of earlier layers, in its tests too.
-const LAYERS: [&[&str]; 7] = [
+const LAYERS: [&[&str]; 8] = [
     &["crates/model"],
     &["crates/ports", "crates/telemetry", "crates/wire"],
+    &["crates/admission"],
     &["crates/adapters", "crates/ops", "crates/process"],
     &["api", "chatctl", "operator", "worker"],
     &["standalone"],

@@ -23,7 +23,7 @@ const COMPONENTS: [&str; 4] = ["api", "worker-chats", "worker-messages", "worker
 async fn every_panel_rule_and_alert_finds_its_data() {
     let dir = tempfile::tempdir().expect("a directory can be made");
     // The rate limit is low, so that there is data about rejected requests, too.
-    let limits = [("CHAT_RATE_LIMIT", "general=1000/s,create=1/s")];
+    let limits = [("CHAT_RATE_LIMIT", "key=2/s")];
     let standalone = Program::start_with(&dir.path().join("data"), &limits).await;
     let one_each = Size {
         apis: 1,

@@ -39,6 +39,7 @@ fn the_document_describes_all_routes() {
         "PATCH /api/v1/applications/{token}",
         "DELETE /api/v1/applications/{token}",
         "PUT /api/v1/applications/{token}/quota",
+        "PUT /api/v1/applications/{token}/rate_limit",
         "POST /api/v1/applications/{token}/keys",
         "GET /api/v1/applications/{token}/keys",
         "DELETE /api/v1/applications/{token}/keys/{key_id}",

@@ -1,5 +1,7 @@
 //! Failures of the backends, as a client sees them.
 
+#![expect(clippy::disallowed_types, reason = "no callers share these semaphores")]
+
 use crate::system::{ADMIN_KEY, TIMEOUT, advance_clock, client_of, without_keys};
 use adapters::memory::limiter::MemoryLimiter;
 use adapters::memory::notifier::MemoryNotifier;
@@ -24,7 +26,6 @@ use testkit::eventually::eventually;
 use testkit::memory_search::MemorySearch;
 use testkit::response::Response;
 use tokio::sync::{Notify, Semaphore};
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// A queue in which every publish fails with the error that the test has set.
@@ -499,41 +500,6 @@ async fn a_write_that_is_not_applied_in_time_is_accepted_or_its_outcome_is_unkno
     assert_eq!(applied.body["content"], "c");
     let refused = edit("b").send().await;
     refused.expect_problem(412, "precondition-failed");
-}
-
-#[tokio::test]
-async fn edits_that_would_empty_a_message_do_not_keep_other_requests_from_waiting() {
-    let system = start_failing_system(without_keys()).await;
-    let queue = WaitingQueue::default();
-    let client = system.client_with(queue.clone());
-    let messages = format!("{}/chats/1/messages", system.application);
-    let create = async || {
-        let create = client
-            .call(Method::POST, &messages)
-            .json(json!({ "content": "a" }));
-        create.send().await.expect(201).location()
-    };
-    let stored = create().await;
-    let command = queue.0.lock().unwrap().remove(0);
-    system.store_command(command).await;
-    let not_stored = create().await;
-    // An edit is accepted but not applied yet. It could add metadata to the first message.
-    let revs = Scope::Revs(system.chat);
-    system.ports.numbers.take(revs, None).await.unwrap();
-    let mut edits = JoinSet::new();
-    for _ in 0..150 {
-        let edit = client
-            .call(Method::PATCH, &stored)
-            .json(json!({ "content": null }));
-        edits.spawn(edit.send());
-    }
-    let refused = edits.join_next().await.unwrap().unwrap();
-    refused.expect_invalid(&["content"]);
-    // It did not wait, so as many edits are waiting as may.
-    let start = Instant::now();
-    let read = client.call(Method::GET, &not_stored).wait(1);
-    read.send().await.expect(202);
-    assert!(start.elapsed() >= Duration::from_secs(1));
 }
 
 #[tokio::test]

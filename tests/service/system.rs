@@ -32,6 +32,7 @@ pub(crate) fn without_keys() -> ApiSettings {
         trusted_proxies: 0,
         path_prefix: None,
         cors_origins: Vec::new(),
+        max_connections: 1_000,
         max_streams: 100,
         webhook_networks: Vec::new(),
         page: false,

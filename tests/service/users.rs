@@ -3,10 +3,9 @@
 use crate::events::EventStream;
 use crate::operations::operations;
 use crate::system::{ADMIN_KEY, System, start_system, with_keys, without_keys};
-use api::ApiSettings;
 use http::Method;
 use model::Millis;
-use model::rates::Rates;
+use model::user_tokens::Issuer;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -229,7 +228,7 @@ async fn a_token_is_valid_for_one_application_also_without_keys() {
     let user = model::User::parse("ada").unwrap();
     let expired = without_keys()
         .signing_keys
-        .issue(token, &user, None, Millis::new(0));
+        .issue(token, &user, Issuer::Anyone, Millis::new(0));
     for (token, problem) in [
         (&*expired.unwrap(), "has expired"),
         (&valid[..50], "is incomplete"),
@@ -297,30 +296,6 @@ async fn a_user_can_open_ten_streams() {
     follow(&system, &application, "bob", "").await;
     streams.pop();
     follow(&system, &application, "ada", "").await;
-}
-
-#[tokio::test]
-async fn each_user_has_a_rate_limit() {
-    let system = System::with(ApiSettings {
-        rates: Rates::parse("general=10/s").unwrap(),
-        trusted_proxies: 1,
-        ..without_keys()
-    })
-    .await;
-    let application = system.create_application().await;
-    let ada = user(&system, &application, "ada").await;
-    let bob = user(&system, &application, "bob").await;
-    // Each request has another address, because addresses have a limit too.
-    let status = async |user: &Client, address: String| {
-        let call = user.call(Method::GET, &format!("{application}/events"));
-        call.header("x-forwarded-for", &address).send().await.status
-    };
-    let mut refused = 0;
-    for n in 0..100 {
-        refused += u32::from(status(&ada, format!("192.0.2.{n}")).await == 429);
-    }
-    assert!(refused > 0);
-    assert_eq!(status(&bob, "198.51.100.1".to_owned()).await, 200);
 }
 
 #[tokio::test]

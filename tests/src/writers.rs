@@ -1,6 +1,8 @@
 //! Sixteen clients that write concurrently, and the check of their recorded history. Meanwhile, one
 //! client follows the events of each application.
 
+#![expect(clippy::disallowed_types, reason = "no callers share these semaphores")]
+
 use crate::checker::{Expectations, FinalState, Invocation, Operation, OperationResult, check};
 use crate::client::Client;
 use crate::eventually::eventually;

@@ -1,6 +1,8 @@
 //! Sends changes to webhooks. Any number of processes can do this: each webhook is leased for one
 //! request at a time.
 
+use admission::{Pool, Requester};
+use model::{AppId, PoolKind};
 use ops::webhooks::{Sent, WebhookSender};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -17,13 +19,26 @@ const MAX_REQUESTS: usize = 256;
 /// Sends until `stop`, then waits up to some seconds for the requests in progress.
 pub async fn send_webhooks(sender: WebhookSender, stop: CancellationToken) {
     let mut requests = JoinSet::new();
+    let pool = Pool::new(PoolKind::Webhooks, MAX_REQUESTS);
+    // Their webhooks are not leased, because they would only be given back.
+    let mut over_share: Vec<AppId> = Vec::new();
     while !stop.is_cancelled() {
-        let free = u32::try_from(MAX_REQUESTS - requests.len()).expect("it is small");
-        match sender.lease_due(free).await {
+        over_share.retain(|app| !pool.has_room_for(Requester::of(*app, None)));
+        let free = u32::try_from(MAX_REQUESTS - pool.in_use()).expect("it is small");
+        match sender.lease_due(free, &over_share).await {
             Ok(due) => {
                 for leased in due {
+                    let permit = pool.try_acquire_for(Requester::of(leased.app, None), 1);
+                    if permit.is_err() && !over_share.contains(&leased.app) {
+                        over_share.push(leased.app);
+                    }
                     let (sender, stop) = (sender.clone(), stop.clone());
-                    requests.spawn(async move { sender.send(&leased, &stop).await });
+                    requests.spawn(async move {
+                        match permit {
+                            Ok(_permit) => sender.send(&leased, &stop).await,
+                            Err(_) => sender.give_back(&leased).await,
+                        }
+                    });
                 }
             }
             Err(error) => {

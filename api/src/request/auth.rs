@@ -1,34 +1,30 @@
 //! Authenticates requests. Extractors return the application that a request is for; handlers get a
-//! `TenantId` only from here, so none of them can skip authentication. Then the request counts
-//! against the rate limits of the application, or of the user.
+//! `TenantId` only from here, so none of them can skip authentication. Then the request is admitted
+//! for its caller, and counts against the rate limits.
 //!
 //! Users can access only the routes whose handlers ask for a `ChatRequest` or a `CallerRequest`. To
-//! them, everything else looks as if it did not exist.
-//!
-//! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys
-//! of applications, and `SigningKeys` the tokens of users. `host_and_origin` protects a server
-//! without keys.
+//! them, everything else looks as if it did not exist. `host_and_origin` protects a server without
+//! keys.
 
 use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
+use crate::credentials::{Authorization, Claimed, Grant};
 use crate::description::{Credentials, Describe, RouteDescription};
 use crate::error::HttpProblem;
-use crate::limits::{self, RateLimitKey};
+use crate::limits;
 use crate::state::ApiState;
+use admission::Requester;
 use axum::extract::FromRequestParts;
-use futures::TryFutureExt;
+use http::Uri;
 use http::request::Parts;
-use http::{HeaderMap, Uri, header};
 use model::command::Origin;
 use model::error::Error;
-use model::user_tokens::is_user_token;
-use model::{Access, IdempotencyKey, KeyId, TenantId, User, clock};
-use ops::{Action, Caller, Credential, Role};
+use model::user_tokens::Issuer;
+use model::{Access, IdempotencyKey, KeyId, TenantId, User, UserId};
+use ops::{Action, Credential, Role};
 use process::settings::Auth;
-use secrecy::{ExposeSecret, SecretString};
 use serde_json::json;
 use std::sync::Arc;
-use subtle::ConstantTimeEq;
 use wire::ProblemType;
 
 /// An authenticated request for an application or something inside it. As an extractor, it refuses
@@ -41,6 +37,7 @@ pub(crate) struct TenantRequest {
     /// The application's key that was sent.
     pub(crate) key: Option<KeyId>,
     access: Access,
+    authorization: Authorization,
     /// The path and query as the client sent them.
     pub(crate) uri: Uri,
     context: Arc<RequestContext>,
@@ -54,6 +51,24 @@ impl TenantRequest {
 
     pub(crate) fn origin(&self) -> Origin {
         self.context.origin()
+    }
+
+    /// The credential of this request, as the issuer of a token.
+    pub(crate) fn issuer(&self, auth: &Auth) -> Issuer<'_> {
+        match (self.key, auth, self.authorization.bearer()) {
+            (Some(id), ..) => Issuer::Key(id),
+            (None, Auth::Keys { .. }, Some(sent)) => Issuer::AdminKey(sent),
+            (None, ..) => Issuer::Anyone,
+        }
+    }
+
+    /// What an open stream has to check again and again.
+    pub(crate) fn into_grant(self) -> Grant {
+        Grant {
+            authorization: self.authorization,
+            token: self.token,
+            chat: None,
+        }
     }
 
     /// The idempotency key as that of the user, if the request has one: others may send the same
@@ -124,6 +139,11 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
             api.ops
                 .authorize_chat(request.id, request.role(), chat)
                 .await?;
+            request.context.record(|record| {
+                if let Some(grant) = &mut record.grant {
+                    grant.chat = Some(chat);
+                }
+            });
         }
         Ok(Self(request))
     }
@@ -147,12 +167,24 @@ impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
         parts: &mut Parts,
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
-        match credential(&api.settings.auth, &parts.headers) {
-            Credential::Missing => Err(HttpProblem::unauthenticated()),
-            Credential::Open | Credential::Admin | Credential::Key(_) | Credential::IssuedBy(_) => {
-                Ok(Self(parts.clone()))
+        let (context, sent) = (RequestContext::of(parts), Authorization::of(&parts.headers));
+        let requester = match sent.credential(&api.settings.auth) {
+            Credential::Open | Credential::Admin => Some(Requester::ADMINISTRATOR),
+            Credential::Key(key) => api.known_keys.get(key).map(|app| Requester::of(app, None)),
+            Credential::IssuedBy(_) | Credential::Missing => {
+                return Err(api
+                    .auth_failures
+                    .refuse(context.client, None, Error::Unauthenticated));
+            }
+        };
+        match requester {
+            Some(requester) => context.admit(api, requester)?,
+            None => {
+                let permit = api.pools.anonymous_bodies.try_acquire(1)?;
+                context.record(|record| record.permit = Some(permit));
             }
         }
+        Ok(Self(parts.clone()))
     }
 }
 
@@ -174,7 +206,19 @@ impl UnauthenticatedRequest {
         api: &ApiState,
         token: &str,
     ) -> Result<TenantRequest, HttpProblem> {
-        authenticate_application(api, &self.0, token.to_owned()).await
+        let request = authenticate_application(api, &self.0, token.to_owned()).await;
+        if let Credential::Key(key) =
+            Authorization::of(&self.0.headers).credential(&api.settings.auth)
+        {
+            match &request {
+                Ok(request) => api.known_keys.set(key, Some(request.id.app())),
+                Err(problem) if problem.problem_type == ProblemType::Unauthenticated => {
+                    api.known_keys.set(key, None);
+                }
+                Err(_) => {}
+            }
+        }
+        request
     }
 }
 
@@ -189,35 +233,50 @@ async fn authenticate_application(
     Ok(request)
 }
 
-/// Authenticates the request for the application `token`, then counts it against the rate limits of
-/// the application or the user. A key with read access allows only safe methods (RFC 9110, 9.2.1).
+/// Authenticates the request for the application `token`, admits it, and counts it against the rate
+/// limits. A key with read access allows only safe methods (RFC 9110, 9.2.1).
 async fn authenticate(
     api: &ApiState,
     parts: &Parts,
     token: String,
 ) -> Result<TenantRequest, HttpProblem> {
-    let context = RequestContext::of(parts);
-    let authentication = verify(api, &parts.headers, &token).map_err(HttpProblem::from);
-    let (caller, user) = api
-        .auth_failures
-        .limit(context.client, &parts.headers, authentication)
-        .await?;
-    let app = caller.tenant.app();
-    context.record(|record| {
-        record.tenant = Some(app);
-        record.key = caller.key;
-    });
-    let limited = match &user {
-        Some(user) => RateLimitKey::User(app, user),
-        None => RateLimitKey::Application(app),
+    let (context, authorization) = (RequestContext::of(parts), Authorization::of(&parts.headers));
+    let refuse = |error| {
+        api.auth_failures
+            .refuse(context.client, authorization.bearer(), error)
     };
-    limits::count(api, &context, limited).await?;
+    let claimed = authorization.claimed(api, &token).map_err(refuse)?;
+    let user_id = claimed
+        .user
+        .as_ref()
+        .map(|user| UserId::of(&token, user.as_str()));
+    context.record(|record| (record.key, record.user) = (claimed.key_id(), user_id));
+    let Claimed { credential, user } = claimed;
+    let looking_up = api.pools.authentications.try_acquire(1)?;
+    let caller = api
+        .ops
+        .authenticate(&token, credential)
+        .await
+        .map_err(refuse)?;
+    drop(looking_up);
+    let app = caller.tenant.app();
+    let grant = Grant {
+        authorization: authorization.clone(),
+        token: token.clone(),
+        chat: None,
+    };
+    context.record(|record| (record.tenant, record.grant) = (Some(app), Some(grant)));
+    context.admit(api, Requester::of(app, user_id))?;
+    if user.is_some() || !matches!(credential, Credential::Admin) {
+        limits::count(api, &context, &caller, user_id).await?;
+    }
     let request = TenantRequest {
         id: caller.tenant,
         token,
         user,
         key: caller.key,
         access: caller.access,
+        authorization,
         uri: parts.uri.clone(),
         context,
     };
@@ -225,25 +284,6 @@ async fn authenticate(
         request.role().check(Action::Write)?;
     }
     Ok(request)
-}
-
-/// Verifies the credentials in these headers for the application `token`.
-pub(crate) async fn verify(
-    api: &ApiState,
-    headers: &HeaderMap,
-    token: &str,
-) -> Result<(Caller, Option<User>), Error> {
-    let Some(sent) = user_token(headers) else {
-        let credential = credential(&api.settings.auth, headers);
-        return Ok((api.ops.authenticate(token, credential).await?, None));
-    };
-    let verified = api.settings.signing_keys.verify(sent, token, clock::now());
-    let (user, issuer) = verified?;
-    // Since the token was signed, the application may have been deleted, or the key revoked that
-    // issued it.
-    let credential = issuer.map_or(Credential::Open, Credential::IssuedBy);
-    let caller = api.ops.authenticate(token, credential).await?;
-    Ok((caller, Some(user)))
 }
 
 /// A request by an administrator, or any request if the server runs without keys.
@@ -256,12 +296,10 @@ impl FromRequestParts<Arc<ApiState>> for Admin {
         parts: &mut Parts,
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
-        let headers = &parts.headers;
-        let authentication = async { require_admin(&api.settings.auth, headers) };
-        let client = RequestContext::of(parts).client;
-        api.auth_failures
-            .limit(client, headers, authentication)
-            .await?;
+        let (context, sent) = (RequestContext::of(parts), Authorization::of(&parts.headers));
+        require_admin(&api.settings.auth, &sent)
+            .map_err(|error| api.auth_failures.refuse(context.client, None, error))?;
+        context.admit(api, Requester::ADMINISTRATOR)?;
         Ok(Self)
     }
 }
@@ -272,148 +310,67 @@ impl Describe for Admin {
     }
 }
 
-/// The credential that was sent with the request.
-fn credential<'a>(auth: &Auth, headers: &'a HeaderMap) -> Credential<'a> {
-    match (auth, bearer(headers)) {
-        (Auth::None, _) => Credential::Open,
-        (Auth::Keys { .. }, None) => Credential::Missing,
-        (Auth::Keys { admin_keys }, Some(sent)) => {
-            if admin_keys.iter().any(|key| is_same_key(key, sent)) {
-                Credential::Admin
-            } else {
-                Credential::Key(sent)
-            }
-        }
-    }
-}
-
-/// The token of a user, valid or not. It restricts the request, even if no credential is required.
-fn user_token(headers: &HeaderMap) -> Option<&str> {
-    bearer(headers).filter(|sent| is_user_token(sent))
-}
-
-/// Compares in constant time, so that the duration does not reveal how much of the key is correct.
-fn is_same_key(key: &SecretString, sent: &str) -> bool {
-    key.expose_secret().as_bytes().ct_eq(sent.as_bytes()).into()
-}
-
 /// Accepts only administrators. An application's key or a user's token, valid or not, is
 /// `Forbidden`; any other key is `Unauthenticated`.
-fn require_admin(auth: &Auth, headers: &HeaderMap) -> Result<(), HttpProblem> {
-    let forbidden = |detail: &str| Err(HttpProblem::new(ProblemType::Forbidden, detail));
-    if user_token(headers).is_some() {
-        return forbidden("this needs the admin key, not the token of a user");
+fn require_admin(auth: &Auth, sent: &Authorization) -> Result<(), Error> {
+    if sent.user_token().is_some() {
+        return Err(Error::Forbidden(
+            "this needs the admin key, not the token of a user",
+        ));
     }
-    match credential(auth, headers) {
+    match sent.credential(auth) {
         Credential::Open | Credential::Admin => Ok(()),
-        Credential::Key(sent) if sent.starts_with("cs_") => {
-            forbidden("this needs the admin key, not an application's key")
-        }
+        Credential::Key(sent) if sent.starts_with("cs_") => Err(Error::Forbidden(
+            "this needs the admin key, not an application's key",
+        )),
         Credential::Key(_) | Credential::IssuedBy(_) | Credential::Missing => {
-            Err(HttpProblem::unauthenticated())
+            Err(Error::Unauthenticated)
         }
     }
-}
-
-/// The bearer token (RFC 6750, 2.1). `None` if there are two `Authorization` headers, because
-/// either could be the intended one.
-fn bearer(headers: &HeaderMap) -> Option<&str> {
-    let mut values = headers.get_all(header::AUTHORIZATION).iter();
-    let (Some(value), None) = (values.next(), values.next()) else {
-        return None;
-    };
-    let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
-    let token = token.trim();
-    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then_some(token)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn keys() -> Auth {
-        Auth::Keys {
-            admin_keys: vec!["0123456789abcdef".into(), "fedcba9876543210".into()],
-        }
-    }
-
-    fn authorization(value: &str) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        headers.insert(header::AUTHORIZATION, value.parse().unwrap());
-        headers
-    }
+    use http::header::AUTHORIZATION;
 
     #[test]
-    fn only_a_bearer_token_is_a_credential() {
-        for admin_key in ["0123456789abcdef", "fedcba9876543210"] {
-            assert!(matches!(
-                credential(&keys(), &authorization(&format!("Bearer {admin_key}"))),
-                Credential::Admin
-            ));
-        }
-        assert!(matches!(
-            credential(&keys(), &authorization("bearer cs_x")),
-            Credential::Key("cs_x")
-        ));
-        for wrong in [
-            "Basic 0123456789abcdef",
-            "Bearer",
-            "Bearer ",
-            "0123456789abcdef",
-        ] {
-            assert!(
-                matches!(
-                    credential(&keys(), &authorization(wrong)),
-                    Credential::Missing
-                ),
-                "{wrong}"
-            );
-        }
-        let mut twice = authorization("Bearer 0123456789abcdef");
-        twice.append(header::AUTHORIZATION, "Bearer cs_x".parse().unwrap());
-        assert!(matches!(credential(&keys(), &twice), Credential::Missing));
-    }
-
-    #[test]
-    fn an_application_key_is_forbidden_on_admin_routes() {
-        assert_eq!(
-            require_admin(&keys(), &authorization("Bearer cs_x"))
-                .unwrap_err()
-                .problem_type,
-            ProblemType::Forbidden
-        );
-        assert_eq!(
-            require_admin(&keys(), &authorization("Bearer x"))
-                .unwrap_err()
-                .problem_type,
-            ProblemType::Unauthenticated
-        );
-        assert_eq!(
-            require_admin(&keys(), &HeaderMap::new())
-                .unwrap_err()
-                .problem_type,
-            ProblemType::Unauthenticated
-        );
-        assert!(require_admin(&Auth::None, &HeaderMap::new()).is_ok());
-        let user = authorization("Bearer eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.e30.x");
-        for auth in [keys(), Auth::None] {
-            let refused = require_admin(&auth, &user).unwrap_err();
-            assert_eq!(refused.problem_type, ProblemType::Forbidden);
-        }
-    }
-
-    #[test]
-    fn without_an_admin_key_every_credential_is_refused_on_admin_routes() {
-        let keys = Auth::Keys {
+    fn only_an_admin_key_as_the_only_bearer_token_opens_the_routes_of_administrators() {
+        let two_keys = Auth::Keys {
+            admin_keys: vec!["old-key".into(), "new-key".into()],
+        };
+        let no_key = Auth::Keys {
             admin_keys: Vec::new(),
         };
-        for sent in ["Bearer 0123456789abcdef", "Bearer x"] {
-            let refused = require_admin(&keys, &authorization(sent)).unwrap_err();
-            assert_eq!(refused.problem_type, ProblemType::Unauthenticated, "{sent}");
+        let user = "Bearer eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.e30.x";
+        for (auth, sent, expected) in [
+            (&two_keys, &["Bearer old-key"][..], "ok"),
+            (&two_keys, &["bearer new-key"], "ok"),
+            (&two_keys, &["Basic old-key"], "unauthenticated"),
+            (&two_keys, &["old-key"], "unauthenticated"),
+            (&two_keys, &["Bearer "], "unauthenticated"),
+            (&two_keys, &["Bearer x"], "unauthenticated"),
+            (&two_keys, &[], "unauthenticated"),
+            (
+                &two_keys,
+                &["Bearer old-key", "Bearer cs_x"],
+                "unauthenticated",
+            ),
+            (&two_keys, &["Bearer cs_x"], "forbidden"),
+            (&two_keys, &[user], "forbidden"),
+            (&no_key, &["Bearer old-key"], "unauthenticated"),
+            (&Auth::None, &[], "ok"),
+            (&Auth::None, &[user], "forbidden"),
+        ] {
+            let headers = sent
+                .iter()
+                .map(|value| (AUTHORIZATION, value.parse().unwrap()));
+            let refused = require_admin(auth, &Authorization::of(&headers.collect())).err();
+            assert_eq!(
+                refused.map_or("ok", |error| error.kind()),
+                expected,
+                "{sent:?}"
+            );
         }
-        assert!(matches!(
-            credential(&keys, &authorization("Bearer cs_x")),
-            Credential::Key("cs_x")
-        ));
     }
 }

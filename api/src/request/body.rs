@@ -8,6 +8,7 @@ use crate::context::RequestContext;
 use crate::description::{BodyDescription, Describe, RouteDescription};
 use crate::error::{HttpProblem, WHOLE_BODY};
 use crate::state::{ApiState, MAX_BODY_BYTES};
+use admission::Permit;
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
@@ -20,8 +21,12 @@ use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
+use std::time::Duration;
+use tokio::time::Instant;
 use wire::ProblemType;
+
+/// If a body takes longer than this to arrive, the access of its caller is checked again.
+const SLOW_BODY: Duration = Duration::from_millis(100);
 
 /// The parsed body of a request.
 pub(crate) struct ParsedBody<T>(pub(crate) T);
@@ -78,27 +83,27 @@ impl<T: RequestBody> Describe for EditBody<T> {
     }
 }
 
-/// Releases the permit while the body arrives, so that slow clients do not use up the concurrent
-/// requests.
 async fn receive(parts: &Parts, body: Body, api: &ApiState) -> Result<Vec<u8>, HttpProblem> {
     if body.is_end_stream() {
         return Ok(Vec::new());
     }
     let context = RequestContext::of(parts);
-    context.record(|record| record.permit = None);
-    let received = tokio::time::timeout(BODY_TIMEOUT, read_body(body, &api.body_memory)).await;
-    let permit = api.acquire_permit()?;
-    context.record(|record| record.permit = Some(permit));
+    let (mut memory, started) = (api.pools.body_bytes.try_acquire(0)?, Instant::now());
+    let received = tokio::time::timeout(BODY_TIMEOUT, read_body(body, &mut memory)).await;
+    context.record(|record| record.body_permit = Some(memory));
     let Ok(received) = received else {
         let detail = "the body did not arrive within 10 seconds, nothing was done";
         return Err(HttpProblem::new(ProblemType::BodyTimeout, detail));
     };
+    if started.elapsed() > SLOW_BODY {
+        context.check_access(api).await?;
+    }
     received
 }
 
 /// Copies the chunks instead of keeping them: a client can send one for every byte, and each takes
 /// many times that memory.
-async fn read_body(mut body: Body, memory: &Semaphore) -> Result<Vec<u8>, HttpProblem> {
+async fn read_body(mut body: Body, memory: &mut Permit) -> Result<Vec<u8>, HttpProblem> {
     let too_large = || {
         let detail = format!("send at most {MAX_BODY_BYTES} bytes");
         HttpProblem::new(ProblemType::BodyTooLarge, detail)
@@ -106,17 +111,9 @@ async fn read_body(mut body: Body, memory: &Semaphore) -> Result<Vec<u8>, HttpPr
     if body.size_hint().lower() > MAX_BODY_BYTES as u64 {
         return Err(too_large());
     }
-    let reserve = |bytes: usize| {
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-        memory.try_acquire_many(bytes).map_err(|_| {
-            let detail = "too many concurrent request bodies, nothing was done";
-            HttpProblem::new(ProblemType::Busy, detail).retry_after_s(1)
-        })
-    };
     let mut received = Vec::<u8>::new();
-    let mut reserved = reserve(0)?;
     while let Some(chunk) = next_chunk(&mut body).await? {
-        reserved.merge(reserve(chunk.len())?);
+        memory.grow(chunk.len())?;
         received.extend_from_slice(&chunk);
         if received.len() > MAX_BODY_BYTES {
             return Err(too_large());
@@ -281,8 +278,9 @@ fn unsupported(detail: &str) -> HttpProblem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use admission::Pool;
     use futures::stream;
-    use model::{Content, Name};
+    use model::{Content, Name, PoolKind};
     use ops::{ChatEdit, NewChat, NewMessage};
     use std::convert::Infallible;
 
@@ -307,10 +305,11 @@ mod tests {
             };
             Ok::<_, Infallible>(Bytes::from_owner(byte))
         });
-        let memory = Semaphore::new(1_000);
-        let received = read_body(Body::from_stream(stream::iter(chunks)), &memory).await;
+        let pool = Pool::new(PoolKind::BodyBytes, 1_000);
+        let mut memory = pool.try_acquire(0).unwrap();
+        let received = read_body(Body::from_stream(stream::iter(chunks)), &mut memory).await;
         assert_eq!(received.unwrap(), [b' '; 1_000]);
-        assert_eq!(memory.available_permits(), 1_000);
+        assert_eq!(pool.in_use(), 1_000);
     }
 
     #[test]

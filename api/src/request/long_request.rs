@@ -1,6 +1,5 @@
 //! What a response that takes long needs from its request.
 
-use super::auth::TenantRequest;
 use crate::context::RequestContext;
 use crate::description::Describe;
 use crate::error::HttpProblem;
@@ -37,10 +36,8 @@ impl LongRequest {
     pub(crate) fn acquire_stream_permit(
         &self,
         api: &ApiState,
-        tenant: &TenantRequest,
     ) -> Result<StreamPermit, HttpProblem> {
-        let (app, user) = (tenant.id.app(), tenant.user.as_ref());
-        let permit = api.streams.acquire(app, user, self.connection.as_ref())?;
+        let permit = StreamPermit::acquire(api, self.connection.as_ref())?;
         self.context.record(|record| record.permit = None);
         Ok(permit)
     }

@@ -5,7 +5,7 @@ use crate::error::HttpProblem;
 use crate::request::auth::{Admin, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::{OnlyIfExists, Unconditional};
-use crate::request::fields::{Fields, RequestBody};
+use crate::request::fields::{Field, Fields, RequestBody, whole_number};
 use crate::request::idempotency::{AlreadyIdempotent, GlobalIdempotency, NotReplayable};
 use crate::request::path::SentKeyId;
 use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
@@ -14,9 +14,12 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, Uri};
+use model::rates::{Rate, Rates};
 use model::{Access, InvalidValue, Millis, Name, Quota, Token};
 use ports::ApplicationsStart;
 use secrecy::ExposeSecret;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use wire::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, Key, List, PageMeta,
@@ -30,7 +33,7 @@ const MAX_DEPTH: u64 = 100_000;
 pub(super) fn routes() -> Vec<Route> {
     let mut routes = routes!("applications":
         list_applications, create_application, show_application, rename_application,
-        delete_application, set_quota
+        delete_application, set_quota, set_rate_limit
     );
     routes.extend(routes!("keys": list_keys, rotate_key, revoke_key));
     routes
@@ -68,6 +71,38 @@ impl RequestBody for Quota {
                 .required::<Option<u64>>("bytes")
                 .flatten(),
         }
+    }
+}
+
+impl RequestBody for Rates {
+    const NAME: &'static str = "RateLimitBody";
+    const ABOUT: &'static str = "Requests per second. Null or missing: the rate of the server.";
+
+    fn read(fields: &mut Fields<'_>) -> Self {
+        Self {
+            general: fields
+                .about("All requests of one user.")
+                .optional("general"),
+            create: fields
+                .about("The POST requests of one user.")
+                .optional("create"),
+            key: fields.about("All requests with one key.").optional("key"),
+            users: fields
+                .about("The requests of all users together.")
+                .optional("users"),
+        }
+    }
+}
+
+impl Field for Rate {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let requests = whole_number(value, 1..=Self::MAX_PER_SECOND.into())?;
+        let rate = u32::try_from(requests).ok().and_then(Self::per_second);
+        Ok(rate.expect("it is in range"))
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "integer", "minimum": 1, "maximum": Self::MAX_PER_SECOND })
     }
 }
 
@@ -260,6 +295,27 @@ async fn set_quota(
     Ok(json(StatusCode::OK, &Application::from(application)))
 }
 
+/// Give an application other rate limits than those of the server.
+///
+/// Needs the admin key.
+#[utoipa::path(
+    put,
+    path = "/applications/{token}/rate_limit",
+    responses((status = 200, description = "The application with its new rates.", body = Application)),
+)]
+async fn set_rate_limit(
+    State(api): State<Arc<ApiState>>,
+    tenant: TenantRequest,
+    _: Admin,
+    _: NoQuery,
+    _: AlreadyIdempotent,
+    _: Unconditional,
+    ParsedBody(rates): ParsedBody<Rates>,
+) -> Result<Response, HttpProblem> {
+    let application = api.ops.set_rate_limit(tenant.id, rates).await?;
+    Ok(json(StatusCode::OK, &Application::from(application)))
+}
+
 /// Delete an application and everything in it.
 ///
 /// It is hidden immediately; its data is removed in the background.
@@ -302,7 +358,7 @@ async fn rotate_key(
     let access = new.access.unwrap_or(Access::Write);
     let (application, key, secret) = api
         .ops
-        .rotate_key(tenant.id, access, new.expires_at)
+        .rotate_key(tenant.id, tenant.key, access, new.expires_at)
         .await?;
     let body = ApplicationWithKey {
         application: application.into(),

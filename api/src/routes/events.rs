@@ -3,15 +3,18 @@
 //! proxy buffers streams.
 
 use super::Route;
+use crate::credentials::Grant;
 use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
-use crate::request::auth::{CallerRequest, TenantRequest, verify};
+use crate::request::auth::CallerRequest;
 use crate::request::long_request::LongRequest;
 use crate::request::prefer::{WAIT, WaitPreference};
 use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::json;
 use crate::state::ApiState;
-use crate::streams::StreamPermit;
+use crate::streams::{StreamPermit, reconnect_pause_s};
+use crate::unsent::with_permit;
+use admission::Work;
 use axum::body::Body;
 use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
@@ -25,15 +28,17 @@ use ops::live::{self, Listener, Next};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, Interval, interval_at, timeout};
+use tokio::time::{Instant, Interval, interval_at, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use wire::{Event, EventPage, signal_event};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// Many proxies close a connection on which nothing is sent for 30 or 60 seconds.
 const HEARTBEAT: Duration = Duration::from_secs(25);
-/// After its key was revoked or its token has expired, a client gets events for at most this long.
-const AUTHENTICATED_FOR: Duration = Duration::from_secs(5);
+/// After its key was revoked or its token has expired, a stream ends within this time.
+const ACCESS_INTERVAL: Duration = Duration::from_secs(4);
+/// The pause of a stream whose caller has too much that is not sent yet.
+const UNSENT_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) fn routes() -> Vec<Route> {
     routes!("events": follow_events)
@@ -59,13 +64,12 @@ async fn follow_events(
     let user = tenant.user.clone();
     let listener = api.ops.listen(tenant.id, user, after).await?;
     if !headers.accepts_stream {
-        return page(&api, &tenant, listener, after, headers.wait, &request).await;
+        return page(&api, listener, after, headers.wait, &request).await;
     }
-    let permit = request.acquire_stream_permit(&api, &tenant)?;
+    let permit = request.acquire_stream_permit(&api)?;
     let events = EventStream {
-        token: tenant.token,
-        credentials: headers.credentials,
-        authenticated_at: Instant::now(),
+        grant: tenant.into_grant(),
+        next_check: Instant::now() + ACCESS_INTERVAL,
         heartbeats: interval_at(Instant::now() + HEARTBEAT, HEARTBEAT),
         shutdown: request.shutdown(),
         listener: listener.with_signals(),
@@ -100,20 +104,16 @@ struct EventHeaders {
     last_event_id: Option<EventId>,
     wait: WaitPreference,
     accepts_stream: bool,
-    /// Only the header `Authorization`.
-    credentials: HeaderMap,
 }
 
 impl<S: Sync> FromRequestParts<S> for EventHeaders {
     type Rejection = HttpProblem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        let key = parts.headers.get(header::AUTHORIZATION).cloned();
         Ok(Self {
             last_event_id: last_event_id(&parts.headers)?,
             wait: WaitPreference::of(&parts.headers),
             accepts_stream: accepts_stream(&parts.headers),
-            credentials: HeaderMap::from_iter(key.map(|key| (header::AUTHORIZATION, key))),
         })
     }
 }
@@ -161,7 +161,6 @@ fn accepts_stream(headers: &HeaderMap) -> bool {
 
 async fn page(
     api: &ApiState,
-    tenant: &TenantRequest,
     mut listener: Listener,
     after: Option<EventId>,
     wait: WaitPreference,
@@ -170,18 +169,10 @@ async fn page(
     let mut next = None;
     // The first request only gets a position, after which the client reads the lists.
     if after.is_some() {
-        // A user may have to be looked for in thousands of changes.
-        let permit = match &tenant.user {
-            Some(_) => Some(request.acquire_stream_permit(api, tenant)?),
-            None => None,
-        };
         let time_left = wait.time_left().filter(|time_left| !time_left.is_zero());
         next = listener.next_ready(time_left.is_none()).await?;
         if let (None, Some(time_left)) = (&next, time_left) {
-            let _permit = match permit {
-                Some(permit) => permit,
-                None => request.acquire_stream_permit(api, tenant)?,
-            };
+            let _permit = request.acquire_stream_permit(api)?;
             let shutdown = request.shutdown();
             next = tokio::select! {
                 next = timeout(time_left, listener.next()) => next.ok(),
@@ -208,11 +199,8 @@ async fn page(
 struct EventStream {
     api: Arc<ApiState>,
     listener: Listener,
-    token: String,
-    /// The header `Authorization` of the request. Its key may be revoked, or its token expire,
-    /// while the stream is open.
-    credentials: HeaderMap,
-    authenticated_at: Instant,
+    grant: Grant,
+    next_check: Instant,
     heartbeats: Interval,
     shutdown: CancellationToken,
     _permit: StreamPermit,
@@ -223,12 +211,15 @@ impl IntoResponse for EventStream {
         // The client knows a position before any event, so that it can read the lists now and loses
         // no event if the connection breaks at once.
         let first = self.without_object("position");
-        let chunks = stream::unfold((Some(first), self), |(first, mut events)| async move {
-            let chunk = match first {
-                Some(first) => first,
-                None => events.next().await?,
-            };
-            Some((Ok::<_, Infallible>(Bytes::from(chunk)), (None, events)))
+        let work = Work::current();
+        let chunks = stream::unfold((Some(first), self), move |(first, mut events)| {
+            work.clone().run(async move {
+                let chunk = match first {
+                    Some(first) => Bytes::from(first),
+                    None => events.next().await?,
+                };
+                Some((Ok::<_, Infallible>(chunk), (None, events)))
+            })
         });
         let headers = [
             (header::CONTENT_TYPE, "text/event-stream"),
@@ -242,7 +233,7 @@ impl IntoResponse for EventStream {
 
 impl EventStream {
     /// The next part of the stream. `None`: it ends.
-    async fn next(&mut self) -> Option<String> {
+    async fn next(&mut self) -> Option<Bytes> {
         if self.shutdown.is_cancelled() {
             return None;
         }
@@ -250,21 +241,32 @@ impl EventStream {
             biased;
             // Not all clients return at the same time.
             () = self.shutdown.cancelled() => {
-                let pause_s = self.api.streams.reconnect_pause_s();
-                return Some(format!("retry: {pause_s}000\n{}", self.without_object("position")));
+                let pause_s = reconnect_pause_s(&self.api);
+                return Some(format!("retry: {pause_s}000\n{}", self.without_object("position")).into());
             }
+            () = end_of_access(&self.api, &self.grant, &mut self.next_check) => return None,
             _ = self.heartbeats.tick() => None,
             next = self.listener.next() => Some(next),
         };
-        if !self.is_authenticated().await {
-            return None;
-        }
-        match next {
-            None => Some(self.without_object("position")),
-            Some(Next::Events(events)) => Some(events.iter().map(format_event).collect()),
-            Some(Next::Signals(signals)) => Some(signals.iter().map(format_signal).collect()),
-            Some(Next::Reset) => Some(self.without_object("reset")),
-            Some(Next::Deleted) => None,
+        loop {
+            if self.next_check <= Instant::now() {
+                self.grant.check(&self.api).await.ok()?;
+                self.next_check = Instant::now() + ACCESS_INTERVAL;
+            }
+            let text = match &next {
+                None => self.without_object("position"),
+                Some(Next::Events(events)) => events.iter().map(format_event).collect(),
+                Some(Next::Signals(signals)) => signals.iter().map(format_signal).collect(),
+                Some(Next::Reset) => self.without_object("reset"),
+                Some(Next::Deleted) => return None,
+            };
+            if let Ok(permit) = self.api.pools.response_bytes.try_acquire(text.len()) {
+                return Some(with_permit(text.into(), permit));
+            }
+            drop(text);
+            self.shutdown
+                .run_until_cancelled(sleep(UNSENT_PAUSE))
+                .await?;
         }
     }
 
@@ -272,22 +274,16 @@ impl EventStream {
     fn without_object(&self, name: &str) -> String {
         block(Some(self.listener.last()), name, "{}")
     }
+}
 
-    /// Whether the credentials of the request are still valid. They stay valid while that cannot be
-    /// checked.
-    async fn is_authenticated(&mut self) -> bool {
-        if self.authenticated_at.elapsed() < AUTHENTICATED_FOR {
-            return true;
+/// Checks the access at `next_check` and at intervals, and returns when it has ended.
+async fn end_of_access(api: &ApiState, grant: &Grant, next_check: &mut Instant) {
+    loop {
+        sleep_until(*next_check).await;
+        if grant.check(api).await.is_err() {
+            return;
         }
-        self.authenticated_at = Instant::now();
-        let verified = verify(&self.api, &self.credentials, &self.token).await;
-        !matches!(
-            verified,
-            Err(Error::Unauthenticated
-                | Error::InvalidUserToken(_)
-                | Error::NotFound
-                | Error::Gone)
-        )
+        *next_check = Instant::now() + ACCESS_INTERVAL;
     }
 }
 

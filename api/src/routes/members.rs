@@ -81,7 +81,7 @@ impl RequestQuery for MembersQuery {
 /// Create a token for a user.
 ///
 /// The user sends it like a key. It gives access to the chats of which the user is a member, and stays valid until it
-/// expires or the key that was sent with this request is revoked.
+/// expires or the key that was sent with this request is revoked or replaced.
 #[utoipa::path(
     post,
     path = "/applications/{token}/tokens",
@@ -96,9 +96,12 @@ async fn issue_token(
 ) -> Result<Response, HttpProblem> {
     let NewToken { user, lifetime } = new;
     let expires_at = clock::now().plus(lifetime.0 * 1_000);
-    let keys = &api.settings.signing_keys;
+    let (keys, issuer) = (
+        &api.settings.signing_keys,
+        tenant.issuer(&api.settings.auth),
+    );
     let token = UserToken {
-        token: keys.issue(&tenant.token, &user, tenant.key, expires_at)?,
+        token: keys.issue(&tenant.token, &user, issuer, expires_at)?,
         user: user.into(),
         expires_at: expires_at.to_rfc3339(),
     };

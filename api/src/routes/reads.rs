@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::rates::Rate;
-use model::{Number, SignalKind, clock};
+use model::{Number, SignalKind, UserId, clock};
 use ops::Action;
 use std::sync::Arc;
 use wire::{List, MemberChat};
@@ -109,7 +109,7 @@ async fn mark_read(
 /// Tell the other members of a chat that the user is typing.
 ///
 /// Needs the token of a user. Streams of the chat get the event `typing`. Repeat it every few seconds; more than one in a second
-/// may be ignored.
+/// for the same chat may be ignored.
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/typing",
@@ -124,7 +124,7 @@ async fn report_typing(
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     let user = tenant.role().acting_user()?;
-    let key = format!("typing:{}:{}", tenant.id.app().get(), user.as_str());
+    let key = format!("typing:{}:{chat}", UserId::of(&tenant.token, user.as_str()));
     let rate = Rate::per_second(1).expect("the rate is valid");
     if api.limiter.take(&key, rate, clock::now()).await.allowed {
         api.ops.signal(tenant.id, chat, user, SignalKind::Typing);

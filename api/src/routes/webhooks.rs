@@ -101,7 +101,7 @@ async fn create_webhook(
 ) -> Result<Response, HttpProblem> {
     let url = new.url.expect("a body without a valid URL is refused");
     check_host(&api, &url)?;
-    let created = api.ops.create_webhook(tenant.id, url).await?;
+    let created = api.ops.create_webhook(tenant.id, tenant.key, url).await?;
     let location = format!("{}/{}", tenant.uri.path(), created.0.id);
     let mut response = json(StatusCode::CREATED, &WebhookWithSecret::from(created));
     set_location(&mut response, &location, false);
@@ -169,7 +169,10 @@ async fn change_webhook(
     if let Some(url) = &url {
         check_host(&api, url)?;
     }
-    let webhook = api.ops.edit_webhook(tenant.id, &id, url, enabled).await?;
+    let webhook = api
+        .ops
+        .edit_webhook(tenant.id, tenant.key, &id, url, enabled)
+        .await?;
     Ok(json(StatusCode::OK, &Webhook::from(webhook)))
 }
 
@@ -206,7 +209,10 @@ async fn replace_webhook_secret(
     _: NotReplayable,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let rotated = api.ops.rotate_webhook_secret(tenant.id, &id).await?;
+    let rotated = api
+        .ops
+        .rotate_webhook_secret(tenant.id, tenant.key, &id)
+        .await?;
     Ok(json(StatusCode::OK, &WebhookWithSecret::from(rotated)))
 }
 

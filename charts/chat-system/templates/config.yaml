@@ -11,7 +11,7 @@ CHAT_JOURNAL_MAX_BYTES: {{ mul (regexFind "[0-9]+" .maxSize) (hasSuffix "Gi" .ma
 CHAT_AUTH_MODE: keys
 CHAT_TRUSTED_PROXIES: {{ kindIs "invalid" .Values.api.trustedProxies | ternary (eq .Values.exposure.type "None" | ternary 0 1) .Values.api.trustedProxies | quote }}
 {{- with .Values.api.rateLimit }}
-CHAT_RATE_LIMIT: {{ .enabled | ternary (printf "general=%v/s,create=%v/s" .requestsPerSecond .createsPerSecond) "off" | quote }}
+CHAT_RATE_LIMIT: {{ .enabled | ternary (printf "general=%v/s,create=%v/s,key=%v/s,users=%v/s" .requestsPerSecond .createsPerSecond .keyRequestsPerSecond .usersRequestsPerSecond) "off" | quote }}
 {{- end }}
 CHAT_PAGE: {{ .Values.api.page | ternary "on" "off" | quote }}
 {{- with .Values.exposure.path }}

@@ -6,7 +6,7 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   {{- if eq .Values.service.type "LoadBalancer" }}
-  # Otherwise nodes replace the addresses of clients, and all clients share a rate limit.
+  # Otherwise nodes replace the addresses of clients, and all clients share the limits of one address.
   externalTrafficPolicy: Local
   {{- end }}
   selector:

@@ -10,7 +10,7 @@ use std::time::Duration;
 use wire::{
     Accepted, Application, ApplicationList, ApplicationWithKey, Chat, EventPage, Json, Key, List,
     Member, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage, NewUserToken, Quota,
-    SearchResult, UserToken,
+    RateLimit, SearchResult, UserToken,
 };
 
 /// One application on one server.
@@ -99,6 +99,11 @@ impl ApplicationClient<'_> {
                 Some(Json::of(&json!({ "name": name }))),
             )
             .await
+    }
+
+    pub(crate) async fn set_rate_limit(&self, rates: &RateLimit) -> Result<Application> {
+        let (path, body) = (self.path(&["rate_limit"]), Some(Json::of(rates)));
+        self.client.change(Method::PUT, path, body).await
     }
 
     pub(crate) async fn set_quota(&self, quota: &Quota) -> Result<Application> {

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::output::Output;
 use crate::render;
 use serde_json::json;
-use wire::{ApplicationWithKey, NewKey, Quota};
+use wire::{ApplicationWithKey, NewKey, Quota, RateLimit};
 
 pub(crate) async fn create(client: &Client, output: &Output, name: &str) -> Result<()> {
     let created = client
@@ -56,6 +56,15 @@ pub(crate) async fn set_quota(
     quota: &Quota,
 ) -> Result<()> {
     let limited = application.set_quota(quota).await?;
+    output.print(&limited, |painter| render::application(painter, &limited))
+}
+
+pub(crate) async fn set_rate_limit(
+    application: &ApplicationClient<'_>,
+    output: &Output,
+    rates: &RateLimit,
+) -> Result<()> {
+    let limited = application.set_rate_limit(rates).await?;
     output.print(&limited, |painter| render::application(painter, &limited))
 }
 

@@ -166,6 +166,7 @@ pub(crate) fn group<Q: Clone + Eq + std::hash::Hash>(
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_types, reason = "no callers share these semaphores")]
 mod tests {
     use super::*;
     use futures::future::join_all;

@@ -22,15 +22,19 @@ mod server;
 mod tests;
 
 use crate::identity::Identity;
+use admission::Pool;
 use alias::{Alias, WriteOutcome};
 use async_trait::async_trait;
 use indices::{IndexState, Indices};
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
-use model::{ChatKey, InvalidValue, MessageKey, Millis, Uid};
+use model::{ChatKey, InvalidValue, MessageKey, Millis, PoolKind, Uid};
 use names::Names;
 use parking_lot::Mutex;
-use ports::{Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, Search, SearchRequest};
+use ports::{
+    Digest, Hits, IndexEntry, IndexWrite, NewIndex, Rebuild, SEARCH_TURN_TIMEOUT, Search,
+    SearchRequest,
+};
 use server::Server;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -39,6 +43,10 @@ use std::time::{Duration, Instant};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// After this many intervals every writer knows about the new index, even a slow one.
 const CHECKS_UNTIL_KNOWN: u32 = 3;
+
+/// Searches of one process at the same time. Further ones would wait in the queue of the server,
+/// where one tenant delays all others.
+const MAX_SEARCHES: usize = 8;
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -50,6 +58,7 @@ pub struct ElasticIndex {
     /// Made when the names are known.
     inner: Arc<OnceLock<Inner>>,
     check_interval: Duration,
+    searches: Pool,
 }
 
 struct Inner {
@@ -82,6 +91,7 @@ impl ElasticIndex {
             identity: None,
             inner: Arc::default(),
             check_interval: CHECK_INTERVAL,
+            searches: Pool::new(PoolKind::Searches, MAX_SEARCHES),
         })
     }
 
@@ -206,6 +216,7 @@ impl Search for ElasticIndex {
     }
 
     async fn query(&self, request: &SearchRequest) -> Result<Hits> {
+        let _permit = self.searches.acquire(SEARCH_TURN_TIMEOUT).await?;
         self.inner()?.in_use.query(request).await
     }
 

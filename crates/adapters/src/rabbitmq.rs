@@ -29,6 +29,7 @@ pub use management::Depth;
 
 use crate::batcher::Batcher;
 use crate::identity::Identity;
+use admission::Pool;
 use async_trait::async_trait;
 use connection::{Broker, Link};
 use deliveries::Commands;
@@ -36,7 +37,7 @@ use management::Management;
 use model::command::Queue;
 use model::endpoint::{Endpoint, JournalLimits};
 use model::error::{Error, Result};
-use model::{Millis, clock};
+use model::{Millis, PoolKind, clock};
 use notifications::Notifications;
 use ports::{Deliveries, Subscriber};
 use publish::{Channels, PublishOutcome, SLOTS, batcher};
@@ -44,7 +45,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::{Limits, TopologyProblem};
@@ -90,7 +90,7 @@ struct Inner {
     /// By `Queue`, in the order of `Queue::ALL`. Commands that wait at the same time are published
     /// as one message.
     batchers: [Batcher<Vec<u8>, PublishOutcome>; 3],
-    slots: Arc<Semaphore>,
+    slots: Pool,
     /// Made with the first consumer.
     consuming: OnceLock<Link>,
     topology: TopologyCheck,
@@ -127,7 +127,7 @@ impl RabbitQueue {
         let inner = Inner {
             broker,
             batchers: Queue::ALL.map(|queue| batcher(queue, channels.clone())),
-            slots: Arc::new(Semaphore::new(SLOTS)),
+            slots: Pool::new(PoolKind::Commands, SLOTS),
             channels,
             publishing,
             consuming: OnceLock::new(),

@@ -57,9 +57,10 @@ use bind::Bind;
 use dialect::Dialect;
 use model::error::{Error, Result};
 use model::{AppId, Uid};
+use pool::Connections;
 use ports::{Journal, Store, StoredRequest};
+use sqlx::Any;
 use sqlx::any::AnyRow;
-use sqlx::{Any, AnyPool};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -68,8 +69,8 @@ use tx::Tx;
 /// The SQL store behind all ports that read or write rows. Cheap to clone.
 #[derive(Clone)]
 pub struct SqlStore {
-    reads: AnyPool,
-    writes: AnyPool,
+    reads: Connections,
+    writes: Connections,
     backend: Backend,
     stored_requests: Batcher<Uid, Result<Option<(AppId, StoredRequest)>>>,
     journal: Option<Arc<dyn Journal>>,
@@ -116,7 +117,7 @@ type SqlQuery = sqlx::query::Query<'static, Any, sqlx::any::AnyArguments>;
 impl Store for SqlStore {}
 
 impl SqlStore {
-    fn new(reads: AnyPool, writes: AnyPool, backend: Backend) -> Self {
+    fn new(reads: Connections, writes: Connections, backend: Backend) -> Self {
         let (pool, of) = (reads.clone(), backend.clone());
         let find = move |uids| reader::stored_requests(of.clone(), pool.clone(), uids);
         Self {
@@ -130,8 +131,8 @@ impl SqlStore {
 
     /// Waits for running statements and closes every connection.
     pub async fn close(&self) {
-        self.reads.close().await;
-        self.writes.close().await;
+        self.reads.pool.close().await;
+        self.writes.pool.close().await;
     }
 
     /// Begins a transaction whose statements all read the same snapshot.

@@ -18,25 +18,26 @@ mod schema;
 mod typos;
 mod write;
 
+use admission::Pool;
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::{ChatKey, MessageKey, Uid};
+use model::{ChatKey, MessageKey, PoolKind, Uid};
 use parking_lot::Mutex;
-use ports::{Digest, Hits, IndexEntry, IndexWrite, Search, SearchRequest};
+use ports::{Digest, Hits, IndexEntry, IndexWrite, SEARCH_TURN_TIMEOUT, Search, SearchRequest};
 use schema::Fields;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tantivy::{Index, IndexReader};
-use tokio::sync::Semaphore;
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct TantivyIndex {
     inner: Arc<Inner>,
-    /// Allows as many queries at once as there are cores: more would only cost memory.
-    query_permits: Arc<Semaphore>,
+    /// One more than there are cores, because a part is kept for those who have none. More would
+    /// only cost memory.
+    searches: Pool,
     /// An index by older rules. While it exists, queries use it, because this one is not complete
     /// yet.
     older: Arc<Mutex<Option<TantivyIndex>>>,
@@ -88,7 +89,7 @@ impl TantivyIndex {
         let cores = std::thread::available_parallelism().map_or(2, usize::from);
         Ok(Self {
             inner,
-            query_permits: Arc::new(Semaphore::new(cores)),
+            searches: Pool::new(PoolKind::Searches, cores.max(2) + 1),
             older: Arc::new(Mutex::new(older)),
             dir,
         })
@@ -118,12 +119,7 @@ impl TantivyIndex {
         T: Send + 'static,
         F: FnOnce(&tantivy::Searcher, &Fields) -> tantivy::Result<T> + Send + 'static,
     {
-        let permit = self
-            .query_permits
-            .clone()
-            .acquire_owned()
-            .await
-            .expect("the semaphore is never closed");
+        let permit = self.searches.acquire(SEARCH_TURN_TIMEOUT).await?;
         let inner = self.inner.clone();
         blocking(move || {
             let _permit = permit;

@@ -3,7 +3,7 @@
 //! The `api` crate maps each variant to an HTTP status in one function. Workers use the variant to
 //! decide whether to retry a command or to make it a dead letter.
 
-use crate::{GapCause, Number, Uid};
+use crate::{GapCause, Number, PoolKind, Uid};
 use strum::IntoStaticStr;
 
 /// The end of the error if the tables are too new.
@@ -73,6 +73,9 @@ pub enum Error {
     /// Overload, or a lock that was not acquired in time. Nothing was done; retry.
     #[error("busy: {0}")]
     Busy(String),
+    /// The caller, or its application, has all that it may have of a pool. Nothing was done.
+    #[error("the share of the pool '{}' is used up", .0.as_str())]
+    OverShare(PoolKind),
     /// The broker had no queue for the command. Nothing was stored.
     #[error("the broker had no queue for the command")]
     Unroutable,
@@ -110,7 +113,7 @@ pub enum InvalidUserToken {
     #[error("has expired")]
     Expired,
     #[error(
-        "was issued with a key that was revoked or has expired, or its application was deleted"
+        "was issued with a key that was revoked, replaced or has expired, or its application was deleted"
     )]
     IssuerInvalid,
 }
@@ -133,7 +136,7 @@ impl Error {
     }
 
     /// Copies this error for another caller that waited for the same operation, since `Error` is
-    /// not `Clone`. All variants but `OutcomeUnknown`, `Busy` and `Unavailable` become `Internal`.
+    /// not `Clone`. Variants that do not report a failure of a backend become `Internal`.
     #[must_use]
     pub fn copy_for_another_caller(&self) -> Self {
         match self {

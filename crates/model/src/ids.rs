@@ -101,6 +101,26 @@ impl fmt::Debug for Token {
     }
 }
 
+/// Stands for a user in logs and limits, without revealing the name: the first 16 hexadecimal
+/// digits of the SHA-256 of `TOKEN:NAME`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct UserId(u64);
+
+impl UserId {
+    /// `token` is that of the application.
+    pub fn of(token: &str, name: &str) -> Self {
+        let digest = Sha256::new().chain_update(token).chain_update(":");
+        let digest: [u8; 32] = digest.chain_update(name).finalize().into();
+        Self(u64::from_be_bytes(std::array::from_fn(|at| digest[at])))
+    }
+}
+
+impl fmt::Display for UserId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
 /// The public part of an API key: a random number, shown as 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]

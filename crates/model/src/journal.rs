@@ -7,6 +7,7 @@
 //! are decoded only if they have to be stored again.
 
 use crate::command::{self, Command, DecodeError, Envelope, Origin, VERSION};
+use crate::rates::Rates;
 use crate::rows::Precondition;
 use crate::{AppId, Fingerprint, KeyRecord, Millis, Name, Quota, Scope, State, Token, Uid};
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,7 @@ pub struct ApplicationRow {
     /// `None` once it is deleted.
     pub name: Option<Name>,
     pub quota: Quota,
+    pub rate_limit: Rates,
     pub idem_salt: [u8; 32],
     pub idem_key: Option<String>,
     pub idem_fingerprint: Option<Fingerprint>,

@@ -14,6 +14,7 @@ pub mod journal;
 mod metadata;
 mod network;
 mod objects;
+mod pools;
 pub mod rates;
 pub mod rows;
 pub mod search;
@@ -30,7 +31,7 @@ pub use changes::{
 pub use fixed_fields::FixedFields;
 pub use ids::{
     AppId, ChatKey, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis, Number, Rev, Scope,
-    TenantId, Token, Uid,
+    TenantId, Token, Uid, UserId,
 };
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
@@ -38,6 +39,7 @@ pub use objects::{
     Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
     Page, Quota, State, Usage, text_bytes,
 };
+pub use pools::PoolKind;
 pub use system_id::SystemId;
 pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};
 pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};

@@ -3,6 +3,7 @@
 use crate::FixedFields;
 use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
+use crate::rates::Rates;
 use crate::text::{Content, Name, User};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
@@ -23,6 +24,7 @@ pub struct Application {
     pub chats_count: u64,
     pub quota: Quota,
     pub used: Usage,
+    pub rate_limit: Rates,
     pub created_at: Millis,
     pub updated_at: Millis,
 }

@@ -6,6 +6,8 @@
 //! arithmetic is in whole microseconds, so that a script inside Redis computes the same.
 
 use crate::Millis;
+use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// How fast a bucket drains and how much it holds: a rate, and a burst of twice that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -50,6 +52,11 @@ impl Rate {
             interval_us: self.interval_us * replicas,
             burst: (self.burst / replicas).max(1),
         }
+    }
+
+    /// The argument of `per_second`.
+    pub fn requests_per_second(self) -> u64 {
+        self.burst() / u64::from(Self::WINDOW_S)
     }
 
     pub fn burst(self) -> u64 {
@@ -104,23 +111,78 @@ fn to_millis_rounded_up(us: i64) -> u64 {
     us.max(0).cast_unsigned().div_ceil(1_000)
 }
 
-/// The rates that `CHAT_RATE_LIMIT` sets. `None` means no limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The rates that `CHAT_RATE_LIMIT` sets, where `None` means no limit; or those of one application,
+/// where it means the rate of the server. Stored as the text that `parse` reads.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub struct Rates {
-    /// The rate of all requests.
+    /// All requests of one user.
     pub general: Option<Rate>,
-    /// An additional limit for requests that create something.
+    /// The requests of one user that create something.
     pub create: Option<Rate>,
+    /// All requests with one key.
+    pub key: Option<Rate>,
+    /// The requests of all users of an application together.
+    pub users: Option<Rate>,
+}
+
+impl fmt::Display for Rates {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rates = *self;
+        let parts = rates.by_name().into_iter().filter_map(|(name, rate)| {
+            Some(format!("{name}={}/s", (*rate)?.requests_per_second()))
+        });
+        match parts.collect::<Vec<_>>().join(",").as_str() {
+            "" => f.write_str("off"),
+            text => f.write_str(text),
+        }
+    }
+}
+
+impl From<Rates> for String {
+    fn from(rates: Rates) -> Self {
+        rates.to_string()
+    }
+}
+
+impl TryFrom<String> for Rates {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
 }
 
 impl Rates {
     pub const OFF: Self = Self {
         general: None,
         create: None,
+        key: None,
+        users: None,
     };
 
-    /// `off`, or `general=100/s,create=50/s` with one of the two or both. The error says what is
-    /// wrong.
+    /// These rates, and those of `others` where one is missing.
+    #[must_use]
+    pub fn or(self, others: Self) -> Self {
+        Self {
+            general: self.general.or(others.general),
+            create: self.create.or(others.create),
+            key: self.key.or(others.key),
+            users: self.users.or(others.users),
+        }
+    }
+
+    fn by_name(&mut self) -> [(&'static str, &mut Option<Rate>); 4] {
+        [
+            ("general", &mut self.general),
+            ("create", &mut self.create),
+            ("key", &mut self.key),
+            ("users", &mut self.users),
+        ]
+    }
+
+    /// `off`, or any parts of `general=100/s,create=50/s,key=5000/s,users=5000/s`. The error says
+    /// what is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text == "off" {
             return Ok(Self::OFF);
@@ -131,11 +193,12 @@ impl Rates {
                 .trim()
                 .split_once('=')
                 .ok_or_else(|| format!("'{part}' is not name=N/s"))?;
-            let place = match name {
-                "general" => &mut rates.general,
-                "create" => &mut rates.create,
-                _ => return Err(format!("'{name}' is neither general nor create")),
-            };
+            let found = rates
+                .by_name()
+                .into_iter()
+                .find(|(known, _)| *known == name);
+            let (_, place) =
+                found.ok_or_else(|| format!("'{name}' is not general, create, key or users"))?;
             let rate = value
                 .strip_suffix("/s")
                 .and_then(|number| number.parse().ok())
@@ -235,20 +298,19 @@ mod tests {
     }
 
     #[test]
-    fn rates_parse_from_their_setting() {
-        let both = Rates {
-            general: Some(rate(100)),
-            create: Some(rate(50)),
+    fn rates_are_written_as_they_are_parsed() {
+        for text in [
+            "off",
+            "create=3/s",
+            "general=1/s,create=2/s,key=7/s,users=99999/s",
+        ] {
+            assert_eq!(Rates::parse(text).unwrap().to_string(), text);
+        }
+        let expected = Rates {
+            key: Some(rate(5)),
+            ..Rates::OFF
         };
-        assert_eq!(Rates::parse("general=100/s,create=50/s"), Ok(both));
-        assert_eq!(Rates::parse("off"), Ok(Rates::OFF));
-        assert_eq!(
-            Rates::parse("create=5/s"),
-            Ok(Rates {
-                general: None,
-                create: Some(rate(5))
-            })
-        );
+        assert_eq!(Rates::parse("key=5/s"), Ok(expected));
     }
 
     #[test]

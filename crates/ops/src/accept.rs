@@ -7,6 +7,7 @@
 use crate::Ops;
 use crate::requests::{Modification, NewObject, ObjectChange, Target};
 use crate::take_number::{EarlierRequest, NumberRequest};
+use admission::Work;
 use model::command::{Command, Envelope, Origin, VERSION};
 use model::error::{Error, Result};
 use model::{Accepted, Millis, Number, Rev, Scope, State, clock};
@@ -73,7 +74,7 @@ impl Attempt {
         F: Future<Output = Result<Accepted>> + Send + 'static,
     {
         let (deadline, publishing) = (self.origin.deadline, self.publishing.clone());
-        let task = tokio::spawn(steps(self));
+        let task = tokio::spawn(Work::current().run(steps(self)));
         let Some(deadline) = deadline else {
             return task.await.map_err(Error::internal)?;
         };

@@ -2,7 +2,9 @@
 
 use crate::Ops;
 use crate::keys::{matching_key, new_key};
+use admission::Work;
 use model::error::{Error, InvalidUserToken, Result};
+use model::rates::Rates;
 use model::{
     Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, KeyRecord, Name, Page, Quota,
     TenantId, Token, Usage, clock,
@@ -36,6 +38,8 @@ pub struct Caller {
     /// required.
     pub key: Option<KeyId>,
     pub access: Access,
+    /// The rates that were set for the application.
+    pub rate_limit: Rates,
 }
 
 /// A new application and its first key. The key cannot be read again later.
@@ -80,6 +84,7 @@ impl Ops {
             chats_count: 0,
             quota: Quota::default(),
             used: Usage::default(),
+            rate_limit: Rates::OFF,
             created_at: new.key.created_at,
             updated_at: new.key.created_at,
         };
@@ -162,11 +167,12 @@ impl Ops {
             }
             Credential::Missing => return Err(Error::Unauthenticated),
         };
-        let app = found.ok_or(Error::NotFound)?.app;
+        let found = found.ok_or(Error::NotFound)?;
         Ok(Caller {
-            tenant: authenticated(app),
+            tenant: authenticated(found.app),
             key,
             access,
+            rate_limit: found.rate_limit,
         })
     }
 
@@ -191,6 +197,17 @@ impl Ops {
         }
     }
 
+    /// Replaces the rates of the server for one application, from its next request on.
+    pub async fn set_rate_limit(&self, tenant: TenantId, rates: Rates) -> Result<Application> {
+        let token = self.application(tenant).await?.token;
+        self.change_application(token, async move |store| {
+            store.set_rate_limit(tenant, rates, clock::now()).await
+        })
+        .await?;
+        // `NotFound` if it was deleted in the meantime.
+        self.application(tenant).await
+    }
+
     pub async fn delete_application(&self, tenant: TenantId) -> Result<()> {
         let token = self.application(tenant).await?.token;
         let deleted = self
@@ -205,7 +222,7 @@ impl Ops {
         }
     }
 
-    /// Changes an application's keys or quota, or deletes it, and removes it from caches before and
+    /// Changes an application's keys or limits, or deletes it, and removes it from caches before and
     /// after that, in a task of its own: the store completes a COMMIT even if the caller gives up,
     /// and no cache may keep what was read before.
     pub(crate) async fn change_application<F>(
@@ -218,14 +235,14 @@ impl Ops {
     {
         let change = change(self.ports.store.clone());
         let records = self.ports.application_records.clone();
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(Work::current().run(async move {
             records.invalidate(token).await?;
             let changed = change.await;
             if let Err(error) = records.invalidate(token).await {
                 tracing::warn!(%error, "an application was changed, but its cache entry could not be invalidated a second time");
             }
             changed
-        });
+        }));
         task.await.map_err(Error::internal)?
     }
 

@@ -97,7 +97,7 @@ impl Ops {
                 .await?;
         }
         let read = || read(accepted.rev);
-        let result = match self.waiters.all.wait(time_left(until), read).await {
+        let result = match self.waiters.wait(time_left(until), read).await {
             Ok(MaybeStored::Stored(result)) => Some(result),
             // The object was deleted after its edit was accepted.
             Err(Error::Gone) => return Err(Error::Gone),
@@ -120,7 +120,7 @@ impl Ops {
             let held = store.precondition(tenant, chat, accepted.rev).await;
             held.map(|held| held.map_or(MaybeStored::Processing, MaybeStored::Stored))
         };
-        match self.waiters.all.wait(time_left(until), read).await {
+        match self.waiters.wait(time_left(until), read).await {
             Ok(MaybeStored::Stored(true)) => Ok(()),
             Ok(MaybeStored::Stored(false)) => Err(Error::PreconditionFailed),
             Ok(MaybeStored::Processing) | Err(_) => Err(outcome_unknown(accepted)),

@@ -64,7 +64,7 @@ impl Ops {
         wait: Duration,
     ) -> Result<MaybeStored<Chat>> {
         let read = || self.chat(tenant, number);
-        self.waiters.all.wait(wait, read).await
+        self.waiters.wait(wait, read).await
     }
 
     pub async fn edit_chat(

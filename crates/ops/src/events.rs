@@ -15,7 +15,7 @@ impl Ops {
         after: Option<EventId>,
     ) -> Result<Listener> {
         let listener = Listener::open(&self.hub, tenant.app(), after).await?;
-        let (members, reading) = (&self.ports.store, &self.hub.reading_members);
+        let (members, reading) = (&self.ports.store, &self.hub.catching_up);
         Ok(match user {
             Some(user) => {
                 let membership = Membership::new(members.clone(), reading.clone(), tenant, user);

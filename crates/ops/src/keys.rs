@@ -16,10 +16,11 @@ const MAX_LIVE_KEYS: u32 = 2;
 
 impl Ops {
     /// Adds a key beside the old one. The secret is returned only here, so nothing is read after it
-    /// was stored.
+    /// was stored. `by` is the key of the request.
     pub async fn rotate_key(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         access: Access,
         expires_at: Option<Millis>,
     ) -> Result<(Application, KeyRecord, SecretString)> {
@@ -36,7 +37,7 @@ impl Ops {
         let new = record.clone();
         let added = self
             .change_application(application.token, async move |store| {
-                store.add_key(tenant, new, MAX_LIVE_KEYS).await
+                store.add_key(tenant, by, new, MAX_LIVE_KEYS).await
             })
             .await?;
         if added {

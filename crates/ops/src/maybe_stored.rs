@@ -1,9 +1,9 @@
 //! Objects that were accepted and may not be stored yet, and waiting until they are.
 
-use model::AppId;
+use admission::Pool;
+use model::PoolKind;
 use model::error::{Error, Result};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// Whether an accepted object is stored already.
@@ -37,39 +37,19 @@ impl<T> MaybeStored<T> {
 }
 
 /// Limits how many requests wait for objects at the same time.
-pub(crate) struct Waiters {
-    /// Far fewer than requests can be processed. Otherwise, while workers are stopped, waiting
-    /// requests would keep all others out.
-    pub(crate) all: WaitLimit,
-    /// For edits that would empty their message, and wait for an earlier edit. Most of them wait in
-    /// vain, so they must not take the permits of other requests. An application uses only one of
-    /// these limits, which leaves the others to other applications.
-    emptying: [WaitLimit; 32],
-}
+pub(crate) struct Waiters(Pool);
 
 impl Default for Waiters {
+    /// Far fewer than requests can be processed. Otherwise, while workers are stopped, waiting
+    /// requests would keep all others out.
     fn default() -> Self {
-        Self {
-            all: WaitLimit(Semaphore::new(128)),
-            emptying: std::array::from_fn(|_| WaitLimit(Semaphore::new(4))),
-        }
+        Self(Pool::new(PoolKind::Waiters, 256))
     }
 }
 
 impl Waiters {
-    pub(crate) fn emptying(&self, app: AppId) -> &WaitLimit {
-        // The id is random.
-        let [random, ..] = app.get().to_le_bytes();
-        &self.emptying[usize::from(random) % self.emptying.len()]
-    }
-}
-
-/// Has one permit for each request that may wait.
-pub(crate) struct WaitLimit(Semaphore);
-
-impl WaitLimit {
-    /// Calls `read` until the object is stored or `timeout` has passed; only once if no permit is
-    /// free.
+    /// Calls `read` until the object is stored or `timeout` has passed; only once if the requester
+    /// gets no permit.
     pub(crate) async fn wait<T, F>(
         &self,
         timeout: Duration,
@@ -81,14 +61,16 @@ impl WaitLimit {
         let deadline = Instant::now() + timeout;
         let (mut pause, longest_pause) = POLL_INTERVAL;
         let mut object = read().await?;
-        // Only now: most objects are stored already, and reading them must not keep others from
-        // waiting.
-        let Ok(_permit) = self.0.try_acquire() else {
-            return Ok(object);
-        };
+        let mut permit = None;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             if matches!(object, MaybeStored::Stored(_)) || left.is_zero() {
+                return Ok(object);
+            }
+            // Only now: most objects are stored already, and reading them must not keep others
+            // from waiting.
+            permit = permit.or_else(|| self.0.try_acquire(1).ok());
+            if permit.is_none() {
                 return Ok(object);
             }
             tokio::time::sleep(pause.min(left)).await;
@@ -109,19 +91,11 @@ mod tests {
 
     #[tokio::test]
     async fn requests_that_read_an_object_do_not_keep_others_from_waiting() {
-        let limit = WaitLimit(Semaphore::new(1));
+        let limit = Waiters(Pool::new(PoolKind::Waiters, 1));
         let reading = pin!(limit.wait::<(), _>(TIMEOUT, pending));
         assert!(poll!(reading).is_pending());
         let not_stored = || ready(Ok(MaybeStored::<()>::Processing));
         let waiting = pin!(limit.wait(TIMEOUT, not_stored));
         assert!(poll!(waiting).is_pending());
-    }
-
-    #[test]
-    fn an_application_whose_edits_empty_messages_leaves_permits_to_others() {
-        let waiters = Waiters::default();
-        let permits = |app| &waiters.emptying(AppId::from_stored(app)).0;
-        permits(1).forget_permits(usize::MAX);
-        assert!(permits(2).try_acquire().is_ok());
     }
 }

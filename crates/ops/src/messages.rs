@@ -81,7 +81,7 @@ impl Ops {
         wait: Duration,
     ) -> Result<MaybeStored<Message>> {
         let read = || self.message_now(tenant, chat, number);
-        self.waiters.all.wait(wait, read).await
+        self.waiters.wait(wait, read).await
     }
 
     async fn message_now(
@@ -184,8 +184,7 @@ impl Ops {
                 let current = self.message_now(tenant, chat.number, message.number).await;
                 current.map(|current| current.filter(|message| !edit.would_empty(message)))
             };
-            let limit = self.waiters.emptying(chat.app);
-            let current = limit.wait(MAX_STORE_WAIT, read).await?;
+            let current = self.waiters.wait(MAX_STORE_WAIT, read).await?;
             if matches!(current, MaybeStored::Stored(_)) {
                 return Ok(());
             }

@@ -105,7 +105,7 @@ impl Ops {
             }
         };
         // Long messages take long to highlight.
-        self.cpu.run(tenant, highlight_page).await
+        self.cpu.run(highlight_page).await
     }
 
     /// Live chats of all tenants; for administrators.

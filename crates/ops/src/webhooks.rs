@@ -13,8 +13,8 @@ pub use send::{Sent, WebhookSender};
 use crate::Ops;
 use model::error::{Error, Result};
 use model::{
-    InvalidValue, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
-    clock,
+    InvalidValue, KeyId, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
+    WebhookUrl, clock,
 };
 use ports::WebhookClient;
 use ports::retry::retry_conflicts;
@@ -26,10 +26,12 @@ const MAX_WEBHOOKS: u32 = 10;
 const KEEP_OLD_SECRET_MS: i64 = 24 * 60 * 60 * 1_000;
 
 impl Ops {
-    /// Adds a webhook that gets the changes from now on. The secret is returned only here.
+    /// Adds a webhook that gets the changes from now on. The secret is returned only here. `by`
+    /// is the key of the request, here and below.
     pub async fn create_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         url: WebhookUrl,
     ) -> Result<(Webhook, SecretString)> {
         let now = clock::now();
@@ -53,7 +55,7 @@ impl Ops {
         };
         let store = &self.ports.store;
         let created =
-            retry_conflicts(|| store.create_webhook(tenant, &webhook, &secret, MAX_WEBHOOKS))
+            retry_conflicts(|| store.create_webhook(tenant, by, &webhook, &secret, MAX_WEBHOOKS))
                 .await?;
         if created {
             return Ok((webhook, secret.to_text()));
@@ -79,6 +81,7 @@ impl Ops {
     pub async fn edit_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         id: &str,
         url: Option<WebhookUrl>,
         enabled: Option<bool>,
@@ -86,13 +89,14 @@ impl Ops {
         let url = url.map(WebhookChange::Url);
         let enabled = enabled.map(WebhookChange::Enabled);
         let changes: Vec<WebhookChange> = url.into_iter().chain(enabled).collect();
-        self.change_webhook(tenant, id, &changes).await
+        self.change_webhook(tenant, by, id, &changes).await
     }
 
     /// Replaces the secret. The new one is returned only here.
     pub async fn rotate_webhook_secret(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         id: &str,
     ) -> Result<(Webhook, SecretString)> {
         let new = WebhookSecret::from_bytes(clock::random_bytes());
@@ -101,7 +105,7 @@ impl Ops {
             new,
             keep_old_until: clock::now().plus(KEEP_OLD_SECRET_MS),
         };
-        let webhook = self.change_webhook(tenant, id, &[change]).await?;
+        let webhook = self.change_webhook(tenant, by, id, &[change]).await?;
         Ok((webhook, text))
     }
 
@@ -111,7 +115,7 @@ impl Ops {
             let problem = InvalidValue::new("is disabled", "set 'enabled' to true first");
             return Err(Error::invalid("webhook_id", problem));
         }
-        self.change_webhook(tenant, id, &[WebhookChange::Test])
+        self.change_webhook(tenant, None, id, &[WebhookChange::Test])
             .await
     }
 
@@ -128,12 +132,13 @@ impl Ops {
     async fn change_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         id: &str,
         changes: &[WebhookChange],
     ) -> Result<Webhook> {
         let (uid, now) = (self.webhook(tenant, id).await?.id, clock::now());
         let store = &self.ports.store;
-        retry_conflicts(|| store.change_webhook(tenant, uid, changes, now)).await?;
+        retry_conflicts(|| store.change_webhook(tenant, by, uid, changes, now)).await?;
         // `NotFound` if it was deleted in the meantime.
         self.webhook(tenant, id).await
     }

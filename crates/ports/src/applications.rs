@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use model::error::Result;
+use model::rates::Rates;
 use model::{
     AppId, Application, Fingerprint, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token,
     Usage,
@@ -11,7 +12,7 @@ use model::{
 pub const MAX_ENDED_KEYS: usize = 20;
 
 /// Applications and their keys. Writes are synchronous: when a method returns, the next read sees
-/// it. With a journal, creating, renaming and deleting an application and setting its quota return
+/// it. With a journal, creating, renaming and deleting an application and setting its limits return
 /// only when that is journaled, too; otherwise with `OutcomeUnknown`.
 #[async_trait]
 pub trait Applications: Send + Sync {
@@ -35,13 +36,22 @@ pub trait Applications: Send + Sync {
     async fn rename_application(&self, tenant: TenantId, name: &Name, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
+    /// False when the application was deleted.
+    async fn set_rate_limit(&self, tenant: TenantId, rates: Rates, now: Millis) -> Result<bool>;
     /// Marks the application as deleted; `Upkeep` removes its contents later. Its row stays for
     /// good, without name and salt, so that it is never mistaken for an unknown application. False
     /// when it was deleted before.
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool>;
     /// Adds a key. False when the application has `limit` keys already that are live when the new
-    /// one is created, or was deleted.
-    async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool>;
+    /// one is created, or was deleted. `Unauthenticated` unless the key `by`, with which this was
+    /// requested, is live until the new one is stored.
+    async fn add_key(
+        &self,
+        tenant: TenantId,
+        by: Option<KeyId>,
+        key: KeyRecord,
+        limit: u32,
+    ) -> Result<bool>;
     /// False if the key does not exist or was revoked before.
     async fn revoke_key(&self, tenant: TenantId, id: KeyId, now: Millis) -> Result<bool>;
 }
@@ -101,6 +111,7 @@ pub struct ApplicationRecord {
     /// Live, expired and revoked keys.
     pub keys: Vec<KeyRecord>,
     pub quota: Quota,
+    pub rate_limit: Rates,
     /// As of the last fold before this was read.
     pub used: Usage,
 }

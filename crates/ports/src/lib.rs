@@ -41,8 +41,8 @@ pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};
 pub use queues::{Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
 pub use search::{
-    Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild, Search,
-    SearchRequest, Sort,
+    Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild,
+    SEARCH_TURN_TIMEOUT, Search, SearchRequest, Sort,
 };
 pub use store::Store;
 pub use upkeep::{Audit, Drift, Explanation, Purged, Upkeep, Watermark};

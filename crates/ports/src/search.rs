@@ -7,6 +7,9 @@ use model::{ChatKey, MessageKey, Millis, Number, TenantId, Uid};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// How long a query waits while others are running.
+pub const SEARCH_TURN_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Finds the keys of messages by their words. The contents of a hit are read from the store, never
 /// from the index.
 #[async_trait]

@@ -2,7 +2,9 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{AppId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState};
+use model::{
+    AppId, KeyId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
+};
 
 /// A webhook that one worker sends to.
 #[derive(Clone, Debug)]
@@ -17,6 +19,8 @@ pub struct LeasedWebhook {
     pub until: Millis,
 }
 
+/// `by` is the key with which a change was requested. Unless it is live until the change is stored,
+/// the error is `Unauthenticated`.
 #[async_trait]
 pub trait Webhooks: Send + Sync {
     /// The webhooks of an application, oldest first.
@@ -25,6 +29,7 @@ pub trait Webhooks: Send + Sync {
     async fn create_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         webhook: &Webhook,
         secret: &WebhookSecret,
         limit: u32,
@@ -34,6 +39,7 @@ pub trait Webhooks: Send + Sync {
     async fn change_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         id: Uid,
         changes: &[WebhookChange],
         now: Millis,
@@ -42,11 +48,13 @@ pub trait Webhooks: Send + Sync {
     async fn delete_webhook(&self, tenant: TenantId, id: Uid) -> Result<bool>;
     /// Leases up to `limit` webhooks until the time `until`: those with changes to send or a
     /// requested test whose next request is due. No webhook has two leases at the same time.
+    /// Webhooks of the applications `except` are left out.
     async fn lease_webhooks(
         &self,
         now: Millis,
         until: Millis,
         limit: u32,
+        except: &[AppId],
     ) -> Result<Vec<LeasedWebhook>>;
     /// Ends a lease, and stores the new state. `false`: the lease ended before, or the webhook was
     /// changed, and nothing is stored.

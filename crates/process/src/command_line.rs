@@ -107,8 +107,8 @@ fn value(matches: &ArgMatches, id: &str) -> String {
         }
         // The only default that depends on another setting.
         None if id == "rate_limit" => {
-            let listen = matches.get_one("listen").expect("listen has a default");
-            default_rate_limit(*listen).to_owned()
+            let mode = matches.get_one("auth_mode").expect("it has a default");
+            default_rate_limit(*mode).to_owned()
         }
         None => String::new(),
     }

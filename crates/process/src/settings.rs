@@ -146,9 +146,10 @@ pub struct Serving {
     #[arg(long, env = "CHAT_CORS_ORIGINS", value_delimiter = ',', value_name = "https://app.example.com",
           value_parser = parse::origin)]
     pub cors_origins: Vec<String>,
-    /// Requests per second, per application and per client address: off, or rates for all requests
-    /// (general) and for those that create something (create). Bursts can be twice the rate. Unset:
-    /// off on loopback, elsewhere general=100/s,create=50/s.
+    /// Requests per second: off, or any of these rates: for each user (general), for the POST
+    /// requests of each user (create), for each key (key), and for all users of an application
+    /// (users). Bursts can be twice the rate. Unset: off without keys, otherwise
+    /// general=100/s,create=50/s,key=5000/s,users=5000/s.
     #[arg(long, env = "CHAT_RATE_LIMIT", value_name = "general=100/s,create=50/s", value_parser = Rates::parse)]
     rate_limit: Option<Rates>,
     /// Maximum connections to the API. When all are in use, a new one replaces the one that has
@@ -173,7 +174,7 @@ pub enum Switch {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum AuthMode {
+pub(crate) enum AuthMode {
     None,
     Keys,
     NoneOnAnyAddress,
@@ -233,18 +234,16 @@ impl Serving {
 
     pub fn rates(&self) -> Rates {
         self.rate_limit.unwrap_or_else(|| {
-            Rates::parse(default_rate_limit(self.listen)).expect("both defaults are rates")
+            Rates::parse(default_rate_limit(self.auth_mode)).expect("both defaults are rates")
         })
     }
 }
 
-/// The value of `CHAT_RATE_LIMIT` when it is not set: requests are limited if other machines can
-/// connect.
-pub fn default_rate_limit(listen: SocketAddr) -> &'static str {
-    if is_local(listen) {
-        "off"
-    } else {
-        "general=100/s,create=50/s"
+/// The value of `CHAT_RATE_LIMIT` when it is not set.
+pub(crate) fn default_rate_limit(mode: AuthMode) -> &'static str {
+    match mode {
+        AuthMode::Keys => "general=100/s,create=50/s,key=5000/s,users=5000/s",
+        AuthMode::None | AuthMode::NoneOnAnyAddress => "off",
     }
 }
 

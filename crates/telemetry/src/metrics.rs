@@ -4,6 +4,7 @@
 //! Names follow Prometheus' rules (<https://prometheus.io/docs/practices/naming/>) and start with
 //! `chat_`. Label values come from small enums and route templates, never from what a client sent.
 
+mod admission;
 mod commands;
 mod events;
 mod http;
@@ -15,8 +16,9 @@ mod queues;
 mod time;
 mod upkeep;
 
+pub use admission::{PoolLimit, admission_refused};
 pub use commands::{BatchOutcome, batch, command_ages, dead_lettered, outcomes};
-pub use events::{event_delay, stream_closed, stream_opened, stream_refused, webhook_request};
+pub use events::{event_delay, stream_closed, stream_opened, webhook_request};
 pub use http::http_request;
 #[cfg(feature = "otlp")]
 pub(crate) use http::known_method;
@@ -33,6 +35,7 @@ use std::sync::LazyLock;
 
 static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     declare::registry(&[
+        admission::register,
         commands::register,
         events::register,
         http::register,

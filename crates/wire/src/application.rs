@@ -1,6 +1,7 @@
 //! Applications, with their quota and usage.
 
 use crate::accepted::ProcessingStatus;
+use model::rates::{Rate, Rates};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -13,6 +14,7 @@ pub struct Application {
     pub chats_count: u64,
     pub quota: Quota,
     pub used: Usage,
+    pub rate_limit: RateLimit,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
     pub created_at: String,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
@@ -32,6 +34,7 @@ impl From<model::Application> for Application {
                     bytes,
                 },
             used,
+            rate_limit,
             created_at,
             updated_at,
         } = application;
@@ -48,6 +51,7 @@ impl From<model::Application> for Application {
                 messages: used.messages,
                 bytes: used.bytes,
             },
+            rate_limit: rate_limit.into(),
             created_at: created_at.to_rfc3339(),
             updated_at: updated_at.to_rfc3339(),
         }
@@ -61,6 +65,39 @@ pub struct Quota {
     pub chats: Option<u64>,
     pub messages: Option<u64>,
     pub bytes: Option<u64>,
+}
+
+/// Requests per second. Null: the rate of the server.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RateLimit {
+    /// All requests of one user.
+    pub general: Option<u64>,
+    /// The POST requests of one user.
+    pub create: Option<u64>,
+    /// All requests with one key.
+    pub key: Option<u64>,
+    /// The requests of all users together.
+    pub users: Option<u64>,
+}
+
+impl From<Rates> for RateLimit {
+    fn from(rates: Rates) -> Self {
+        let Rates {
+            general,
+            create,
+            key,
+            users,
+        } = rates;
+        let [general, create, key, users] =
+            [general, create, key, users].map(|rate| rate.map(Rate::requests_per_second));
+        Self {
+            general,
+            create,
+            key,
+            users,
+        }
+    }
 }
 
 /// What the application stores, counted once a minute.

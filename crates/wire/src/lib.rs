@@ -30,7 +30,8 @@ mod webhook;
 
 pub use accepted::{Accepted, NotYetStored, ProcessingStatus};
 pub use application::{
-    Application, ApplicationList, ApplicationWithKey, DeletedApplication, PageMeta, Quota, Usage,
+    Application, ApplicationList, ApplicationWithKey, DeletedApplication, PageMeta, Quota,
+    RateLimit, Usage,
 };
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat};
 pub use event::{Event, EventPage, event_data, event_name, signal_event};

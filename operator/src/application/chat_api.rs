@@ -1,11 +1,11 @@
 //! Requests to the HTTP API of a ChatSystem, which creates applications and their keys.
 
-use crate::crd::Quota;
+use crate::crd::{ApplicationRateLimit, ChatApplicationSpec, Quota};
 use crate::failure::Failure;
 use crate::observe::{describe, read_body};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
@@ -33,8 +33,37 @@ pub(super) struct Application {
     /// Not in the responses of versions that know no quotas.
     #[serde(default)]
     quota: Quota,
+    #[serde(default)]
+    rate_limit: Rates,
     /// Only in the response to the request that has created the key.
     pub(super) api_key: Option<String>,
+}
+
+impl Application {
+    /// Whether it has the quota and the rates of the specification.
+    pub(super) fn has_limits_of(&self, spec: &ChatApplicationSpec) -> bool {
+        self.quota == spec.quota && self.rate_limit == spec.rate_limit.into()
+    }
+}
+
+/// The rates of an application, as the API names them.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Rates {
+    general: Option<i32>,
+    create: Option<i32>,
+    key: Option<i32>,
+    users: Option<i32>,
+}
+
+impl From<ApplicationRateLimit> for Rates {
+    fn from(limit: ApplicationRateLimit) -> Self {
+        Self {
+            general: limit.requests_per_second,
+            create: limit.creates_per_second,
+            key: limit.key_requests_per_second,
+            users: limit.users_requests_per_second,
+        }
+    }
 }
 
 /// A key of an application, without its secret.
@@ -109,27 +138,31 @@ impl ChatApi {
 
     /// Whether this is a valid key of the application.
     pub(super) async fn accepts(&self, token: &str, key: &str) -> Result<bool, ChatApiError> {
-        let quota = read_quota(&self.http, &self.url, token, key).await?;
-        Ok(quota.is_some())
+        let shown = read_application(&self.http, &self.url, token, key).await?;
+        Ok(shown.is_some())
     }
 
-    /// Sets the quota of an application, unless it has this one.
-    pub(super) async fn set_quota(
+    /// Sets the quota and the rates of an application, unless it has those of the specification.
+    pub(super) async fn set_limits(
         &self,
         application: &Application,
-        quota: Quota,
+        spec: &ChatApplicationSpec,
     ) -> Result<(), ChatApiError> {
-        if application.quota == quota {
-            return Ok(());
+        let put = |name| self.request(Method::PUT, &format!("/{}/{name}", application.token));
+        if application.quota != spec.quota {
+            let Quota {
+                chats,
+                messages,
+                bytes,
+            } = spec.quota;
+            let body = json!({ "chats": chats, "messages": messages, "bytes": bytes });
+            send(put("quota").json(&body)).await?;
         }
-        let request = self.request(Method::PUT, &format!("/{}/quota", application.token));
-        let Quota {
-            chats,
-            messages,
-            bytes,
-        } = quota;
-        let body = json!({ "chats": chats, "messages": messages, "bytes": bytes });
-        send(request.json(&body)).await.map(drop)
+        let rates = Rates::from(spec.rate_limit);
+        if application.rate_limit != rates {
+            send(put("rate_limit").json(&rates)).await?;
+        }
+        Ok(())
     }
 
     /// The keys of an application, oldest first.
@@ -167,24 +200,21 @@ impl ChatApi {
     }
 }
 
-/// The quota of an application, read with its own key. `None` if the API refuses this key, or does
-/// not have the application.
-pub(super) async fn read_quota(
+/// An application, read with its own key. `None` if the API refuses this key, or does not have the
+/// application.
+pub(super) async fn read_application(
     http: &Client,
     url: &str,
     token: &str,
     key: &str,
-) -> Result<Option<Quota>, ChatApiError> {
+) -> Result<Option<Application>, ChatApiError> {
     let url = format!("{url}/api/v1/applications/{token}");
     match send(http.get(url).bearer_auth(key)).await {
         Err(ChatApiError::Refused {
             status: StatusCode::UNAUTHORIZED,
             ..
         }) => Ok(None),
-        shown => {
-            let application: Application = parse(&shown?)?;
-            Ok(Some(application.quota))
-        }
+        shown => parse(&shown?).map(Some),
     }
 }
 
@@ -217,8 +247,8 @@ impl From<ChatApiError> for Failure {
 
 /// Sends a request. Returns the body of the response if the API has carried it out.
 ///
-/// Finding an application can take more requests than the rate limit allows at once, so a request
-/// over the limit is repeated once.
+/// The key of an application shares its limits with its clients, so a request over a limit is
+/// repeated once.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, ChatApiError> {
     // An invalid request cannot be cloned.
     let repetition = request.try_clone();

@@ -114,15 +114,19 @@ pub(super) fn build(
     secret
 }
 
-/// The key to revoke so that another one can be added: the oldest one like those that the operator
-/// adds, except `current`. Keys that can only read or that expire were added by others.
-pub(super) fn replaced_key<'a>(keys: &'a [Key], current: Option<&Credentials>) -> Option<&'a Key> {
-    // `cs_<id>_<secret>`
-    let current = current.and_then(|current| current.key.split('_').nth(1));
-    keys.iter().find(|key| {
-        let is_active = key.revoked_at.is_none() && key.expires_at.is_none();
-        is_active && key.access == "write" && Some(key.id.as_str()) != current
-    })
+/// The keys to revoke so that another one can be added: all but `current`, because whoever has
+/// stolen a key can add one of any kind. If the Secret was lost, clients probably use the newest
+/// key of the kind that the operator adds.
+pub(super) fn replaced_keys<'a>(keys: &'a [Key], current: Option<&Credentials>) -> Vec<&'a Key> {
+    let mut keys: Vec<&Key> = keys.iter().filter(|key| key.revoked_at.is_none()).collect();
+    let is_own = |key: &&&Key| key.access == "write" && key.expires_at.is_none();
+    let kept = match current {
+        // `cs_<id>_<secret>`
+        Some(current) => current.key.split('_').nth(1),
+        None => keys.iter().rfind(is_own).map(|key| key.id.as_str()),
+    };
+    keys.retain(|key| Some(key.id.as_str()) != kept);
+    keys
 }
 
 fn full_name(resource: &ChatApplication) -> String {
@@ -270,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_key_that_the_operator_has_replaced_is_revoked() {
+    fn every_key_but_the_current_one_makes_room_for_a_new_one() {
         let key = |id: &str, access: &str, expires: bool, revoked: bool| Key {
             id: id.to_owned(),
             access: access.to_owned(),
@@ -290,11 +294,19 @@ mod tests {
             (vec![own("b"), own("c")], Some(&current), Some("c")),
             // The Secret was deleted.
             (vec![own("a"), own("b")], None, Some("a")),
-            (vec![own("b"), foreign[0].clone()], Some(&current), None),
-            (vec![own("b"), foreign[1].clone()], Some(&current), None),
+            (
+                vec![own("b"), foreign[0].clone()],
+                Some(&current),
+                Some("f"),
+            ),
+            (
+                vec![own("b"), foreign[1].clone()],
+                Some(&current),
+                Some("g"),
+            ),
         ] {
-            let replaced = replaced_key(&keys, current).map(|key| key.id.as_str());
-            assert_eq!(replaced, expected, "{keys:?}");
+            let replaced = replaced_keys(&keys, current).into_iter();
+            assert!(replaced.map(|key| key.id.as_str()).eq(expected), "{keys:?}");
         }
     }
 }

@@ -34,6 +34,13 @@ pub(super) fn application_status(
     }
 }
 
+/// Whether the current specification was applied, and nothing has failed since.
+pub(super) fn is_ready(resource: &ChatApplication) -> bool {
+    let mut conditions = resource.status.iter().flat_map(|status| &status.conditions);
+    conditions
+        .any(|it| it.status == "True" && it.observed_generation == resource.metadata.generation)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -90,8 +90,11 @@ fn numbering(mode: NumberingMode) -> &'static str {
 fn rate_limit(limit: &RateLimit) -> String {
     if limit.enabled {
         format!(
-            "general={}/s,create={}/s",
-            limit.requests_per_second, limit.creates_per_second
+            "general={}/s,create={}/s,key={}/s,users={}/s",
+            limit.requests_per_second,
+            limit.creates_per_second,
+            limit.key_requests_per_second,
+            limit.users_requests_per_second
         )
     } else {
         "off".to_owned()

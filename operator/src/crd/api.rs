@@ -30,7 +30,7 @@ pub struct Api {
     /// API access.
     #[serde(default)]
     pub auth: Auth,
-    /// Requests per second, per application and per client address.
+    /// Requests per second.
     #[serde(default)]
     pub rate_limit: RateLimit,
     /// Number of proxies in front of the API that append to X-Forwarded-For. 0: the header is ignored. Absent: 1
@@ -136,18 +136,24 @@ pub enum AuthMode {
     Keys,
 }
 
-/// Requests per second, per application and per client address; bursts can be twice as large.
+/// Requests per second; bursts can be twice as large.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RateLimit {
     /// Whether limits apply.
     pub enabled: bool,
-    /// All requests.
+    /// All requests of one user.
     #[schemars(range(min = 1, max = 100_000))]
     pub requests_per_second: i32,
-    /// Requests that create something.
+    /// The POST requests of one user.
     #[schemars(range(min = 1, max = 100_000))]
     pub creates_per_second: i32,
+    /// All requests with one key of an application.
+    #[schemars(range(min = 1, max = 100_000))]
+    pub key_requests_per_second: i32,
+    /// The requests of all users of an application together.
+    #[schemars(range(min = 1, max = 100_000))]
+    pub users_requests_per_second: i32,
 }
 
 impl Default for RateLimit {
@@ -156,6 +162,8 @@ impl Default for RateLimit {
             enabled: true,
             requests_per_second: 100,
             creates_per_second: 50,
+            key_requests_per_second: 5_000,
+            users_requests_per_second: 5_000,
         }
     }
 }

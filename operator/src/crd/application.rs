@@ -55,6 +55,9 @@ pub struct ChatApplicationSpec {
     /// The most that the application may store. A limit that is absent does not exist, even if it was set through the API.
     #[serde(default)]
     pub quota: Quota,
+    /// Requests per second. A rate that is absent is that of the ChatSystem, even if it was set through the API.
+    #[serde(default)]
+    pub rate_limit: ApplicationRateLimit,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,6 +82,28 @@ pub struct Quota {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub bytes: Option<i64>,
+}
+
+/// Requests per second.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct ApplicationRateLimit {
+    /// All requests of one user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub requests_per_second: Option<i32>,
+    /// The POST requests of one user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub creates_per_second: Option<i32>,
+    /// All requests with one key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub key_requests_per_second: Option<i32>,
+    /// The requests of all users together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub users_requests_per_second: Option<i32>,
 }
 
 /// Observed state.

@@ -191,7 +191,7 @@ fn a_key_is_replaced_while_the_one_before_stays_valid() {
 }
 
 #[test]
-fn the_quota_of_an_application_is_that_of_its_resource() {
+fn the_limits_of_an_application_are_those_of_its_resource() {
     with_a_chat_api(async |namespace, api| {
         create(&namespace, "billing", "Retain").await;
         let (_, key) = wait_for_key(&namespace, "billing", "").await;
@@ -217,7 +217,17 @@ fn the_quota_of_an_application_is_that_of_its_resource() {
             })
             .await;
         }
+        let change = json!({ "spec": { "rateLimit": { "keyRequestsPerSecond": 9 } } });
+        patch(&namespace, "billing", change).await.unwrap();
+        let rate = async || api.only_application().rate_limit;
+        assert_eq!(eventually("the rate is set", rate).await["key"], 9);
         assert_eq!(api.only_application().active_keys(), [key]);
+
+        api.is_overloaded
+            .store(true, std::sync::atomic::Ordering::SeqCst);
+        let change = json!({ "spec": { "quota": { "bytes": 1 } } });
+        patch(&namespace, "billing", change).await.unwrap();
+        wait_for_reason(&namespace, "billing", "ApiRefused").await;
     });
 }
 

@@ -181,7 +181,7 @@ fn every_field_reaches_its_setting() {
     assert_eq!((journal.max_age_seconds, journal.max_bytes), (600, 2 << 30));
     assert_eq!(servers.numbering, Numbering::Mysql);
     assert_eq!(api.serving.trusted_proxies, 1);
-    let rates = Rates::parse("general=100000/s,create=50/s").unwrap();
+    let rates = Rates::parse("general=100000/s,create=50/s,key=5000/s,users=5000/s").unwrap();
     assert_eq!(api.serving.rates(), rates);
     assert_eq!(api.expected_replicas, 10);
     assert_eq!(api.serving.max_connections, 2_000);

@@ -18,7 +18,7 @@ const ONE_OF_EACH: Size = Size {
 pub(crate) const KEYS_AND_RATE_LIMITS: [(&str, &str); 3] = [
     ("CHAT_AUTH_MODE", "keys"),
     ("CHAT_ADMIN_KEY", ADMIN_KEY),
-    ("CHAT_RATE_LIMIT", "general=100000/s,create=100000/s"),
+    ("CHAT_RATE_LIMIT", "key=100000/s"),
 ];
 
 /// Dropping it kills its processes and removes its data from the servers.

@@ -2,6 +2,8 @@
 //!
 //! Each test takes `wrap`, which puts the cache of another process in front of a store.
 
+#![expect(clippy::disallowed_types, reason = "no callers share these semaphores")]
+
 use super::fixture::{Store, eventually};
 use adapters::memory::notifier::MemoryNotifier;
 use adapters::memory::numbers::MemoryNumbers;

@@ -283,7 +283,7 @@ pub(crate) async fn a_deleted_application_cannot_be_found_or_changed(store: Stor
         .await
     );
     assert!(!retry(|| store.applications.delete_application(tenant.id, NOW)).await);
-    assert!(!retry(|| store.applications.add_key(tenant.id, new_key(), 9)).await);
+    assert!(!retry(|| store.applications.add_key(tenant.id, None, new_key(), 9)).await);
     let (listed, _) = store
         .applications
         .applications(ApplicationsStart::Offset(0), 1_000)
@@ -302,7 +302,7 @@ pub(crate) async fn concurrent_requests_do_not_exceed_the_limit_of_keys(store: S
     let keys: Vec<_> = (0..8).map(|_| new_key()).collect();
     let added = join_all(
         keys.iter()
-            .map(|key| retry(|| store.applications.add_key(tenant.id, key.clone(), 3))),
+            .map(|key| retry(|| store.applications.add_key(tenant.id, None, key.clone(), 3))),
     )
     .await;
     assert_eq!(added.iter().filter(|added| **added).count(), 2);
@@ -313,8 +313,18 @@ pub(crate) async fn concurrent_requests_do_not_exceed_the_limit_of_keys(store: S
 pub(crate) async fn a_revoked_key_stays_listed_and_does_not_count_towards_the_limit(store: Store) {
     let tenant = Tenant::new(&store).await;
     let (first, second) = (new_key(), new_key());
-    assert!(retry(|| store.applications.add_key(tenant.id, first.clone(), 2)).await);
-    assert!(!retry(|| store.applications.add_key(tenant.id, second.clone(), 2)).await);
+    assert!(
+        retry(|| store
+            .applications
+            .add_key(tenant.id, None, first.clone(), 2))
+        .await
+    );
+    assert!(
+        !retry(|| store
+            .applications
+            .add_key(tenant.id, None, second.clone(), 2))
+        .await
+    );
     assert!(
         retry(|| store
             .applications
@@ -327,7 +337,12 @@ pub(crate) async fn a_revoked_key_stays_listed_and_does_not_count_towards_the_li
             .revoke_key(tenant.id, first.id, NOW.plus(2)))
         .await
     );
-    assert!(retry(|| store.applications.add_key(tenant.id, second.clone(), 2)).await);
+    assert!(
+        retry(|| store
+            .applications
+            .add_key(tenant.id, None, second.clone(), 2))
+        .await
+    );
     let found = store.records.find(tenant.token).await.expect("find");
     let keys = found.expect("it is live").keys;
     let revoked: Vec<_> = keys.iter().filter(|key| key.revoked_at.is_some()).collect();
@@ -349,7 +364,7 @@ pub(crate) async fn an_expired_key_stays_listed_and_does_not_count_towards_the_l
         ..new_key()
     };
     let add = async |key: KeyRecord| {
-        retry(|| store.applications.add_key(tenant.id, key.clone(), 2)).await
+        retry(|| store.applications.add_key(tenant.id, None, key.clone(), 2)).await
     };
     assert!(add(expiring.clone()).await);
     assert!(!add(later(9)).await, "it has not expired yet");
@@ -364,7 +379,7 @@ pub(crate) async fn an_expired_key_stays_listed_and_does_not_count_towards_the_l
 pub(crate) async fn a_tenant_cannot_revoke_the_key_of_another(store: Store) {
     let (own, other) = (Tenant::new(&store).await, Tenant::new(&store).await);
     let key = new_key();
-    assert!(retry(|| store.applications.add_key(own.id, key.clone(), 2)).await);
+    assert!(retry(|| store.applications.add_key(own.id, None, key.clone(), 2)).await);
     assert!(!retry(|| store.applications.revoke_key(other.id, key.id, NOW)).await);
     let found = store.records.find(own.token).await.expect("find");
     assert!(found.expect("it is live").keys.contains(&key));
@@ -375,7 +390,7 @@ pub(crate) async fn only_the_keys_that_ended_last_are_kept(store: Store) {
     let keys: Vec<_> = (0..MAX_ENDED_KEYS + 3).map(|_| new_key()).collect();
     for (key, at) in keys.iter().zip(1..) {
         let applications = &store.applications;
-        assert!(retry(|| applications.add_key(tenant.id, key.clone(), 2)).await);
+        assert!(retry(|| applications.add_key(tenant.id, None, key.clone(), 2)).await);
         assert!(retry(|| applications.revoke_key(tenant.id, key.id, NOW.plus(at))).await);
     }
     let found = store.records.find(tenant.token).await.expect("find");

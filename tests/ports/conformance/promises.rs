@@ -94,6 +94,7 @@ macro_rules! promises_of_the_store {
             a_webhook_is_due_while_changes_or_a_test_wait_for_it,
             a_webhook_has_one_lease_at_a_time,
             a_result_is_stored_only_while_its_lease_lasts,
+            only_a_live_key_adds_a_key_or_a_webhook_or_changes_one,
             a_clock_that_is_set_back_does_not_stop_a_webhook,
             an_application_has_at_most_as_many_webhooks_as_allowed,
             a_tenant_cannot_change_the_webhooks_of_another,

@@ -1,9 +1,10 @@
 //! Conformance tests for every implementation of `Webhooks`, one function per promise.
 
-use super::fixture::{NOW, Store, Tenant, retry};
+use super::fixture::{NOW, Store, Tenant, new_key, retry};
 use futures::future::join_all;
 use model::{
-    EventId, Millis, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl, clock,
+    EventId, KeyRecord, Millis, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
+    WebhookUrl, clock,
 };
 use ports::LeasedWebhook;
 
@@ -45,12 +46,12 @@ async fn tenant_with_webhook(store: &Store) -> (Tenant, Webhook) {
 
 async fn create(tenant: &Tenant, webhook: &Webhook, limit: u32) -> bool {
     let (webhooks, secret) = (&tenant.store.webhooks, secret(1));
-    retry(|| webhooks.create_webhook(tenant.id, webhook, &secret, limit)).await
+    retry(|| webhooks.create_webhook(tenant.id, None, webhook, &secret, limit)).await
 }
 
 async fn change(tenant: &Tenant, id: Uid, changes: &[WebhookChange]) -> bool {
     let webhooks = &tenant.store.webhooks;
-    retry(|| webhooks.change_webhook(tenant.id, id, changes, NOW)).await
+    retry(|| webhooks.change_webhook(tenant.id, None, id, changes, NOW)).await
 }
 
 async fn webhooks(tenant: &Tenant) -> Vec<Webhook> {
@@ -61,7 +62,7 @@ async fn webhooks(tenant: &Tenant) -> Vec<Webhook> {
 /// Leases what is due at `now` for a second. Other tests may have due webhooks, too.
 async fn lease(tenant: &Tenant, now: Millis) -> Option<LeasedWebhook> {
     let webhooks = &tenant.store.webhooks;
-    let leased = retry(|| webhooks.lease_webhooks(now, now.plus(1_000), 100)).await;
+    let leased = retry(|| webhooks.lease_webhooks(now, now.plus(1_000), 100, &[])).await;
     let mut own = leased.into_iter().filter(|due| due.app == tenant.app());
     own.next()
 }
@@ -200,4 +201,38 @@ pub(crate) async fn a_clock_that_is_set_back_does_not_stop_a_webhook(store: Stor
     assert!(retry(|| store.webhooks.end_lease(&leased, &failed)).await);
     assert!(lease(&tenant, NOW.plus(4_999)).await.is_none());
     assert!(lease(&tenant, an_hour_ago).await.is_some());
+}
+
+pub(crate) async fn only_a_live_key_adds_a_key_or_a_webhook_or_changes_one(store: Store) {
+    let (tenant, webhook) = tenant_with_webhook(&store).await;
+    let (applications, webhooks, id) = (&store.applications, &store.webhooks, tenant.id);
+    let expired = KeyRecord {
+        expires_at: Some(NOW),
+        ..new_key()
+    };
+    let (live, revoked) = (new_key(), new_key());
+    for key in [&live, &revoked, &expired] {
+        assert!(retry(|| applications.add_key(id, None, key.clone(), 9)).await);
+    }
+    assert!(retry(|| applications.revoke_key(id, revoked.id, NOW)).await);
+    let changes = [WebhookChange::Enabled(true)];
+    for key in [&live, &revoked, &expired, &new_key()] {
+        let (by, new) = (Some(key.id), new_webhook());
+        let results = [
+            applications.add_key(id, by, new_key(), 9).await,
+            webhooks.create_webhook(id, by, &new, &secret(1), 9).await,
+            webhooks
+                .change_webhook(id, by, webhook.id, &changes, NOW)
+                .await,
+        ];
+        let expected = if *key == live {
+            Ok(true)
+        } else {
+            Err("unauthenticated")
+        };
+        assert_eq!(
+            results.map(|it| it.map_err(|error| error.kind())),
+            [expected; 3]
+        );
+    }
 }

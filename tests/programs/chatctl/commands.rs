@@ -68,6 +68,8 @@ async fn messages_chats_and_applications_are_managed_from_the_command_line() {
     assert_eq!(chatctl.json(&["chat", "show", "1"])["messages_count"], 1);
     assert_eq!(chatctl.json_lines(&["chat", "list"]).len(), 1);
     assert_eq!(chatctl.json(&["app", "rename", "help"])["name"], "help");
+    let faster = chatctl.run_ok(&["app", "set-rate-limit", "--per-key", "9000"]);
+    assert!(faster.contains("\nrate     key=9000/s\n"), "{faster}");
     let limited = chatctl.run_ok(&["app", "set-quota", "--messages", "1000000"]);
     assert!(limited.contains(" of at most 1000000\nbytes "), "{limited}");
     assert_eq!(

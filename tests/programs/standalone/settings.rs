@@ -29,7 +29,10 @@ async fn config_prints_the_effective_settings_and_masks_secrets() {
     expect_line(&stdout, "CHAT_LISTEN=0.0.0.0:9000");
     expect_line(&stdout, "CHAT_AUTH_MODE=keys");
     expect_line(&stdout, "CHAT_ADMIN_KEY=********");
-    expect_line(&stdout, "CHAT_RATE_LIMIT=general=100/s,create=50/s");
+    expect_line(
+        &stdout,
+        "CHAT_RATE_LIMIT=general=100/s,create=50/s,key=5000/s,users=5000/s",
+    );
     assert!(!stdout.contains(ADMIN_KEY));
 }
 

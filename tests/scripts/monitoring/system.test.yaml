@@ -371,8 +371,8 @@ tests:
   - name: ChatStreamsRefused fires while clients are refused
     interval: 1m
     input_series:
-      - {series: 'chat_streams_refused_total{namespace="chat", chatsystem="acme", pod="a"}', values: '0x5 0+2x30'}
-      - {series: 'chat_streams_refused_total{namespace="chat", chatsystem="acme", pod="b"}', values: '0x40'}
+      - {series: 'chat_admission_refused_total{pool="streams", limit="pool", namespace="chat", chatsystem="acme", pod="a"}', values: '0x5 0+2x30'}
+      - {series: 'chat_admission_refused_total{pool="streams", limit="pool", namespace="chat", chatsystem="acme", pod="b"}', values: '0x40'}
     alert_rule_test:
       - {eval_time: 9m, alertname: ChatStreamsRefused}
       - eval_time: 30m
@@ -386,7 +386,9 @@ tests:
   - name: ChatStreamsRefused stays quiet while no stream is refused
     interval: 1m
     input_series:
-      - {series: 'chat_streams_refused_total{namespace="chat", chatsystem="acme", pod="a"}', values: '7x30'}
+      - {series: 'chat_admission_refused_total{pool="streams", limit="pool", namespace="chat", chatsystem="acme", pod="a"}', values: '7x30'}
+      # One user who opens too many.
+      - {series: 'chat_admission_refused_total{pool="streams", limit="caller", namespace="chat", chatsystem="acme", pod="a"}', values: '0+2x30'}
     alert_rule_test:
       - {eval_time: 25m, alertname: ChatStreamsRefused}
 

@@ -1,6 +1,8 @@
 //! Failing backends: callers get the correct error, no command is executed partially, and the
 //! worker recovers without a restart.
 
+#![expect(clippy::disallowed_types, reason = "no callers share these semaphores")]
+
 use crate::system::TIMEOUT;
 use crate::worker::system::{Chat, System, is_outcome_unknown};
 use adapters::{Embedded, database_file};

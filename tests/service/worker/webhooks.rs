@@ -75,7 +75,7 @@ fn position(event: &Value) -> u64 {
 async fn chat_with_webhook(system: &System) -> Chat {
     let chat = system.create_chat().await;
     let url = WebhookUrl::parse("https://example.com/".to_owned()).unwrap();
-    let created = system.ops().create_webhook(chat.tenant, url).await;
+    let created = system.ops().create_webhook(chat.tenant, None, url).await;
     created.unwrap();
     chat
 }

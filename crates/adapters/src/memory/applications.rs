@@ -76,6 +76,7 @@ impl ApplicationRecords for MemoryApplications {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::rates::Rates;
     use model::{AppId, Quota, Usage};
     use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -93,6 +94,7 @@ mod tests {
                 idem_salt: [0; 32],
                 keys: Vec::new(),
                 quota: Quota::default(),
+                rate_limit: Rates::OFF,
                 used: Usage {
                     messages,
                     ..Usage::default()

@@ -9,17 +9,18 @@ mod lane;
 
 pub use dirty::DirtyKeys;
 
+use admission::{Permit, Pool, Work};
 use async_trait::async_trait;
 use lane::Lane;
 use model::command::{Command, DeadLetterReason, Envelope, Queue};
 use model::error::{Error, Result};
-use model::{Millis, clock};
+use model::{Millis, PoolKind, clock};
 use ports::{Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 use telemetry::metrics;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::oneshot;
 
 /// How long a publisher waits for its confirm before it reports `OutcomeUnknown`.
 pub const PUBLISH_DEADLINE: Duration = Duration::from_secs(5);
@@ -31,7 +32,7 @@ const SLOTS: usize = 1024;
 #[derive(Clone)]
 pub struct MemoryQueue {
     shared: Arc<Shared>,
-    slots: Arc<Semaphore>,
+    slots: Pool,
 }
 
 #[derive(Default)]
@@ -50,14 +51,14 @@ struct Item {
     reply: oneshot::Sender<Result<()>>,
     /// Held until the command is settled, even if its publisher has stopped waiting, so that the
     /// number of waiting commands is limited.
-    permit: OwnedSemaphorePermit,
+    permit: Permit,
 }
 
 impl Default for MemoryQueue {
     fn default() -> Self {
         Self {
             shared: Arc::default(),
-            slots: Arc::new(Semaphore::new(SLOTS)),
+            slots: Pool::new(PoolKind::Commands, SLOTS),
         }
     }
 }
@@ -68,7 +69,7 @@ impl MemoryQueue {
     pub fn with_own_slots(&self) -> Self {
         Self {
             shared: self.shared.clone(),
-            slots: Arc::new(Semaphore::new(SLOTS)),
+            slots: Pool::new(PoolKind::Commands, SLOTS),
         }
     }
 
@@ -93,12 +94,9 @@ impl Shared {
 #[async_trait]
 impl Publisher for MemoryQueue {
     async fn slot(&self) -> Result<Box<dyn Slot>> {
-        let acquired = tokio::time::timeout(SLOT_WAIT, self.slots.clone().acquire_owned()).await;
-        let permit = acquired
-            .map_err(|_| Error::Busy(format!("{SLOTS} commands already wait to be stored")))?;
         Ok(Box::new(MemorySlot {
             shared: self.shared.clone(),
-            permit: permit.expect("the semaphore is never closed"),
+            permit: self.slots.acquire(SLOT_WAIT).await?,
         }))
     }
 
@@ -109,7 +107,7 @@ impl Publisher for MemoryQueue {
 
 struct MemorySlot {
     shared: Arc<Shared>,
-    permit: OwnedSemaphorePermit,
+    permit: Permit,
 }
 
 #[async_trait]
@@ -124,11 +122,14 @@ impl Slot for MemorySlot {
         let (reply, outcome) = oneshot::channel();
         self.shared.unsettled.fetch_add(1, Ordering::Relaxed);
         metrics::enqueued(envelope.command.queue());
-        lane.push(Item {
-            envelope,
-            reply,
-            permit: self.permit,
-        });
+        lane.push(
+            Work::current().requester(),
+            Item {
+                envelope,
+                reply,
+                permit: self.permit,
+            },
+        );
         let unknown = || Error::OutcomeUnknown {
             number: None,
             uid: None,
@@ -219,7 +220,7 @@ struct Reply {
     shared: Arc<Shared>,
     queue: Queue,
     reply: oneshot::Sender<Result<()>>,
-    _permit: OwnedSemaphorePermit,
+    _permit: Permit,
 }
 
 impl Reply {

@@ -11,6 +11,7 @@ use super::topology::{COMMANDS, TopologyProblem};
 use super::topology_check::{TopologyCheck, TopologyState};
 use super::{Inner, RabbitQueue};
 use crate::batcher::Batcher;
+use admission::Permit;
 use async_trait::async_trait;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
 use lapin::{Channel, Confirmation};
@@ -21,7 +22,6 @@ use ports::{Publisher, Slot};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::traces;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// A busy disk can delay a confirm by seconds.
@@ -47,14 +47,10 @@ impl Publisher for RabbitQueue {
         if topology == TopologyState::Unchecked {
             return Err(Error::Busy(UNCHECKED.to_owned()));
         }
-        let permit = timeout(SLOT_TIMEOUT, inner.slots.clone().acquire_owned()).await;
-        let permit = permit.map_err(|_| {
-            Error::Busy(format!("{SLOTS} commands wait for their confirms already"))
-        })?;
         Ok(Box::new(RabbitSlot {
             inner: inner.clone(),
             deadline,
-            _permit: permit.expect("the semaphore is never closed"),
+            _permit: inner.slots.acquire(SLOT_TIMEOUT).await?,
         }))
     }
 
@@ -81,7 +77,7 @@ impl Publisher for RabbitQueue {
 struct RabbitSlot {
     inner: Arc<Inner>,
     deadline: Instant,
-    _permit: OwnedSemaphorePermit,
+    _permit: Permit,
 }
 
 #[async_trait]

@@ -6,8 +6,9 @@ use super::list::{ListQuery, page};
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
-use model::error::Result;
+use model::error::{Error, Result};
 use model::journal::ApplicationRow;
+use model::rates::Rates;
 use model::{
     AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, State, TenantId, Token, Usage,
 };
@@ -19,13 +20,14 @@ use sqlx::any::AnyRow;
 use std::cmp::Reverse;
 
 /// In the order of the fields of `ApplicationRow`.
-pub(super) const COLUMNS: [&str; 12] = [
+pub(super) const COLUMNS: [&str; 13] = [
     "app_id",
     "token",
     "name",
     "quota_chats",
     "quota_messages",
     "quota_bytes",
+    "rate_limit",
     "idem_salt",
     "idem_key",
     "idem_fingerprint",
@@ -43,7 +45,7 @@ const BY_IDEM_KEY: &str =
 /// The columns that `application` reads from `applications a`. The same statement counts the chats.
 fn application_columns() -> String {
     format!(
-        "a.token, a.name, a.created_at, a.updated_at, {}, {}",
+        "a.token, a.name, a.created_at, a.updated_at, {}, {}, a.rate_limit",
         super::reader::count_expression(KIND_CHATS, "a.app_id", "0"),
         quota_columns()
     )
@@ -138,6 +140,14 @@ impl Applications for SqlStore {
             .await
     }
 
+    async fn set_rate_limit(&self, tenant: TenantId, rates: Rates, now: Millis) -> Result<bool> {
+        let sql = format!(
+            "UPDATE applications SET rate_limit = ?, {UPDATED_AT} WHERE app_id = ? AND state = {LIVE}"
+        );
+        self.update_application(tenant, sql, (rates, now, now))
+            .await
+    }
+
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
         // The fingerprint is a hash of the name.
         let sql = format!(
@@ -148,8 +158,14 @@ impl Applications for SqlStore {
             .await
     }
 
-    async fn add_key(&self, tenant: TenantId, key: KeyRecord, limit: u32) -> Result<bool> {
-        self.write(async |tx| add_key(tx, tenant, &key, limit).await)
+    async fn add_key(
+        &self,
+        tenant: TenantId,
+        by: Option<KeyId>,
+        key: KeyRecord,
+        limit: u32,
+    ) -> Result<bool> {
+        self.write(async |tx| add_key(tx, tenant, by, &key, limit).await)
             .await
     }
 
@@ -163,7 +179,7 @@ impl Applications for SqlStore {
 impl ApplicationRecords for SqlStore {
     async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>> {
         let sql = format!(
-            "SELECT a.app_id, a.idem_salt, {} FROM applications a WHERE a.token = ? AND a.state = {LIVE}",
+            "SELECT a.app_id, a.idem_salt, {}, a.rate_limit FROM applications a WHERE a.token = ? AND a.state = {LIVE}",
             quota_columns()
         );
         let Some(row) = self.fetch_optional(sql, token).await? else {
@@ -173,6 +189,7 @@ impl ApplicationRecords for SqlStore {
         let app = row.app()?;
         let idem_salt = row.salt()?;
         let (quota, used) = quota_and_usage(&mut row)?;
+        let rate_limit = row.rates()?;
         let sql = format!("{SELECT_KEYS} WHERE app_id = ? ORDER BY created_at, key_id");
         let rows = self.fetch_all(sql, app).await?;
         let keys = rows.iter().map(key_record).collect::<Result<_>>()?;
@@ -182,6 +199,7 @@ impl ApplicationRecords for SqlStore {
             idem_salt,
             keys,
             quota,
+            rate_limit,
             used,
         }))
     }
@@ -243,6 +261,7 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<A
         token: new.token,
         name: Some(new.name.clone()),
         quota: Quota::default(),
+        rate_limit: Rates::OFF,
         idem_salt: new.idem_salt,
         idem_key,
         idem_fingerprint,
@@ -263,7 +282,7 @@ pub(super) async fn insert_application(tx: &mut Tx, row: &ApplicationRow) -> Res
         row.app,
         row.token,
         name,
-        row.quota,
+        (row.quota, row.rate_limit),
         idempotency,
         row.state,
         times,
@@ -286,12 +305,31 @@ pub(super) async fn lock_application(
     Ok(tx.fetch_optional(sql, tenant).await?.is_some())
 }
 
-async fn add_key(tx: &mut Tx, tenant: TenantId, key: &KeyRecord, limit: u32) -> Result<bool> {
+/// `Unauthenticated` unless this key is live. It cannot be revoked until the transaction ends.
+pub(super) async fn check_key(tx: &mut Tx, id: Option<KeyId>, now: Millis) -> Result<()> {
+    let Some(id) = id else {
+        return Ok(());
+    };
+    let sql = format!("{SELECT_KEYS} WHERE key_id = ?{}", tx.dialect().share_lock);
+    let row = tx.fetch_optional(sql, id).await?;
+    let key = row.as_ref().map(key_record).transpose()?;
+    let is_live = key.is_some_and(|key| key.is_live(now));
+    is_live.then_some(()).ok_or(Error::Unauthenticated)
+}
+
+async fn add_key(
+    tx: &mut Tx,
+    tenant: TenantId,
+    by: Option<KeyId>,
+    key: &KeyRecord,
+    limit: u32,
+) -> Result<bool> {
     // So that two concurrent rotations cannot exceed `limit` together.
     let lock = tx.dialect().lock;
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
+    check_key(tx, by, key.created_at).await?;
     let rows = tx
         .fetch_all(format!("{SELECT_KEYS} WHERE app_id = ?"), tenant)
         .await?;
@@ -382,6 +420,7 @@ fn application(row: &mut ColumnReader<'_>) -> Result<Application> {
         chats_count,
         quota,
         used,
+        rate_limit: row.rates()?,
         created_at,
         updated_at,
     })

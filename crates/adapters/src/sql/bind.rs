@@ -5,6 +5,7 @@
 
 use super::SqlQuery;
 use super::decode::{counted_columns, state_code};
+use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
     AppId, Author, ChatKey, Content, Fingerprint, KeyId, MessageKey, Metadata, Millis, Name,
@@ -47,6 +48,7 @@ stored_as! {
     KeyId: |id| id.to_string();
     Number: |number| number.as_i64();
     Rev: |rev| rev.as_i64();
+    Rates: |rates| rates.to_string();
     Scope: |scope| scope.key();
     Millis: |moment| moment.get();
     State: |state| state_code(*state);

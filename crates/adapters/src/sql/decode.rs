@@ -1,6 +1,7 @@
 //! Decodes result rows into the types of `rows` and `model`.
 
 use model::error::{Error, Result};
+use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
     AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number,
@@ -101,6 +102,10 @@ impl<'r> ColumnReader<'r> {
             messages: limit()?,
             bytes: limit()?,
         })
+    }
+
+    pub(super) fn rates(&mut self) -> Result<Rates> {
+        Rates::parse(&self.get::<String>()?).map_err(|_| damaged("a rate limit"))
     }
 
     /// Reads the position and the mark of a change.

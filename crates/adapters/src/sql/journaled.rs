@@ -90,6 +90,7 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
         token: row.token()?,
         name: row.text(Name::from_stored)?,
         quota: row.quota()?,
+        rate_limit: row.rates()?,
         idem_salt: row.salt()?,
         idem_key: row.get()?,
         idem_fingerprint: row.fingerprint()?,
@@ -115,12 +116,12 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
 pub(super) async fn restore_application(tx: &mut Tx, row: &ApplicationRow) -> Result<()> {
     let lock = tx.dialect().lock;
     let name = row.name.as_ref().map_or("", Name::as_str);
-    let changing = (name, row.quota, row.idem_salt);
+    let changing = (name, row.quota, row.rate_limit, row.idem_salt);
     let sql = format!("SELECT app_id FROM applications WHERE app_id = ?{lock}");
     if tx.fetch_optional(sql, row.app).await?.is_some() {
         let sql = format!(
-            "UPDATE applications SET name = ?, quota_chats = ?, quota_messages = ?, quota_bytes = ?, idem_salt = ?, \
-             idem_fingerprint = ?, state = ?, updated_at = ? \
+            "UPDATE applications SET name = ?, quota_chats = ?, quota_messages = ?, quota_bytes = ?, rate_limit = ?, \
+             idem_salt = ?, idem_fingerprint = ?, state = ?, updated_at = ? \
              WHERE app_id = ? AND state = {LIVE} AND (updated_at <= ? OR ? <> {LIVE})"
         );
         let condition = (row.app, row.updated_at, row.state);

@@ -15,7 +15,7 @@ pub use system_id::SeparatedCopy;
 
 use super::dialect::Dialect;
 use super::limits::with_timeout;
-use super::pool::{CONNECT_TIMEOUT, PROBE_DELAY};
+use super::pool::{CONNECT_TIMEOUT, Connections, PROBE_DELAY};
 use super::{Backend, SqlStore};
 use crate::batcher::Batcher;
 use crate::identity::Identity;
@@ -111,7 +111,8 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
         statement_timeout: STATEMENT_TIMEOUT,
         identity,
     };
-    Ok(SqlStore::new(pool.clone(), pool, backend))
+    let connections = Connections::from(pool);
+    Ok(SqlStore::new(connections.clone(), connections, backend))
 }
 
 fn pool_options(primary: &Arc<Primary>, identity: &Identity) -> AnyPoolOptions {

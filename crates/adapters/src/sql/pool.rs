@@ -6,7 +6,9 @@
 use super::Backend;
 use super::limits::timed_out;
 use super::tx::Session;
+use admission::{Permit, Pool};
 use futures::future::BoxFuture;
+use model::PoolKind;
 use model::error::{Error, Result};
 use sqlx::pool::PoolConnection;
 use sqlx::{Any, AnyPool};
@@ -18,15 +20,46 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// waits no longer.
 pub(super) const PROBE_DELAY: Duration = Duration::from_secs(2);
 
+/// How long a caller waits while others use the connections. A probe ends before.
+const TURN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Connections, and whose turn it is to use one.
+#[derive(Clone)]
+pub(super) struct Connections {
+    pub(super) pool: AnyPool,
+    admission: Pool,
+}
+
+impl From<AnyPool> for Connections {
+    fn from(pool: AnyPool) -> Self {
+        let capacity = pool.options().get_max_connections() as usize;
+        let admission = Pool::new(PoolKind::DatabaseConnections, capacity);
+        Self { pool, admission }
+    }
+}
+
 impl Backend {
     /// Boxed, because the future is large, and would be a part of the future of every statement.
-    pub(super) fn session<'a>(&'a self, pool: &'a AnyPool) -> BoxFuture<'a, Result<Session>> {
+    pub(super) fn session<'a>(&'a self, of: &'a Connections) -> BoxFuture<'a, Result<Session>> {
         Box::pin(async {
-            let conn = self.acquire(pool).await?;
+            let permit = self.wait_for_turn(of).await?;
+            let conn = self.acquire(&of.pool).await?;
             // Afterwards, because a new connection reads the id of its database.
             self.identity.check_unchanged()?;
-            Ok(Session::new(conn, self.clone()))
+            Ok(Session::new(conn, permit, self.clone()))
         })
+    }
+
+    async fn wait_for_turn(&self, of: &Connections) -> Result<Permit> {
+        let probing = async {
+            tokio::time::sleep(PROBE_DELAY).await;
+            self.probe().await
+        };
+        tokio::select! {
+            biased;
+            permit = of.admission.acquire(TURN_TIMEOUT) => permit,
+            Err(unavailable) = probing => Err(unavailable),
+        }
     }
 
     /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does

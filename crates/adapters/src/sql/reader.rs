@@ -4,6 +4,7 @@
 use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
 use super::keys::{MESSAGE_KEY, PRECONDITION_KEY};
 use super::list::{ListQuery, page, skip_damaged};
+use super::pool::Connections;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::window::page_of_messages;
@@ -14,7 +15,6 @@ use model::{
     AppId, Chat, ChatKey, Gap, Message, MessageKey, Number, Page, Rev, Scope, State, TenantId, Uid,
 };
 use ports::{Lookup, MessagePage, Reader, StoredRequest, Window};
-use sqlx::AnyPool;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -216,7 +216,7 @@ const UID_TIMEOUT: Duration = Duration::from_secs(5);
 /// Finds the messages with these uids. Returns a result for each, in their order.
 pub(super) async fn stored_requests(
     backend: Backend,
-    pool: AnyPool,
+    pool: Connections,
     uids: Vec<Uid>,
 ) -> Vec<Result<Option<(AppId, StoredRequest)>>> {
     let read = async || {

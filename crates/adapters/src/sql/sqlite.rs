@@ -22,7 +22,8 @@ use std::time::Duration;
 
 static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/sqlite");
 
-const READERS: u32 = 4;
+/// One requester gets four of them.
+const READERS: u32 = 6;
 
 /// The `user_version` of a backup from which no program has started yet.
 const BACKUP_VERSION: i64 = 1;
@@ -44,7 +45,7 @@ pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore
         statement_timeout: Duration::MAX,
         identity: Identity::default(),
     };
-    let store = SqlStore::new(reads, writes, backend);
+    let store = SqlStore::new(reads.into(), writes.into(), backend);
     store.raise_sequences_after_restore().await?;
     Ok(store)
 }
@@ -132,6 +133,7 @@ impl SqlStore {
     pub async fn set_max_pages(&self, pages: u32) -> Result<()> {
         let mut conn = self
             .writes
+            .pool
             .acquire()
             .await
             .map_err(|error| self.backend.error(error))?;

@@ -8,6 +8,7 @@
 use super::Backend;
 use super::bind::Bind;
 use super::limits::{Limits, with_timeout};
+use admission::Permit;
 use model::Uid;
 use model::error::Result;
 use sqlx::any::AnyRow;
@@ -24,15 +25,17 @@ pub(super) struct Session {
     limits: Limits,
     /// No statement or transaction is in progress.
     idle: bool,
+    _permit: Permit,
 }
 
 impl Session {
-    pub(super) fn new(conn: PoolConnection<Any>, backend: Backend) -> Self {
+    pub(super) fn new(conn: PoolConnection<Any>, permit: Permit, backend: Backend) -> Self {
         Self {
             conn,
             limits: Limits::new(&backend),
             backend,
             idle: true,
+            _permit: permit,
         }
     }
 

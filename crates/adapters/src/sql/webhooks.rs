@@ -1,7 +1,7 @@
 //! `Webhooks`: their settings, and how far each receiver has come. Each write of a row raises its
 //! `lease`, so a result that belongs to an earlier one is recognized.
 
-use super::applications::lock_application;
+use super::applications::{check_key, lock_application};
 use super::bind::Bind;
 use super::decode::{ColumnReader, LIVE, damaged};
 use super::list::skip_damaged;
@@ -10,7 +10,8 @@ use super::{SqlQuery, SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
+    AppId, KeyId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
+    WebhookUrl,
 };
 use ports::{LeasedWebhook, Webhooks};
 
@@ -32,17 +33,19 @@ impl Webhooks for SqlStore {
     async fn create_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         webhook: &Webhook,
         secret: &WebhookSecret,
         limit: u32,
     ) -> Result<bool> {
-        self.write(async |tx| create(tx, tenant, webhook, secret, limit).await)
+        self.write(async |tx| create(tx, tenant, by, webhook, secret, limit).await)
             .await
     }
 
     async fn change_webhook(
         &self,
         tenant: TenantId,
+        by: Option<KeyId>,
         id: Uid,
         changes: &[WebhookChange],
         now: Millis,
@@ -52,7 +55,11 @@ impl Webhooks for SqlStore {
             "UPDATE webhooks SET {assignments}failures = 0, failing_since = NULL, last_error = NULL, next_attempt_at = ?, \
              lease = lease + 1, updated_at = ? WHERE uid = ? AND app_id = ?"
         );
-        self.update_one(sql, (changes, now, now, id, tenant)).await
+        self.write(async |tx| {
+            check_key(tx, by, now).await?;
+            Ok(tx.run(sql, (changes, now, now, id, tenant)).await? > 0)
+        })
+        .await
     }
 
     async fn delete_webhook(&self, tenant: TenantId, id: Uid) -> Result<bool> {
@@ -65,7 +72,9 @@ impl Webhooks for SqlStore {
         now: Millis,
         until: Millis,
         limit: u32,
+        except: &[AppId],
     ) -> Result<Vec<LeasedWebhook>> {
+        let others = " AND w.app_id <> ?".repeat(except.len());
         let sql = format!(
             "SELECT {WEBHOOK}, w.app_id, w.secret, w.old_secret, w.old_secret_until, w.lease FROM webhooks w \
              JOIN applications a ON a.app_id = w.app_id AND a.state = {LIVE} \
@@ -73,14 +82,14 @@ impl Webhooks for SqlStore {
              LEFT JOIN changes c ON c.app_id = f.app_id AND c.last = f.last \
              WHERE w.enabled = 1 AND (w.leased_until <= ? OR w.leased_until > ?) \
              AND (w.failures = 0 OR w.next_attempt_at <= ? OR w.failing_since > ?) \
-             AND (w.test_requested = 1 OR COALESCE(c.last, 0) <> w.last OR COALESCE(c.mark, 0) <> w.mark) \
+             AND (w.test_requested = 1 OR COALESCE(c.last, 0) <> w.last OR COALESCE(c.mark, 0) <> w.mark){others} \
              ORDER BY w.next_attempt_at LIMIT ?"
         );
         // A lease or a failure that lies so far ahead is from before the clock was set back.
         let too_late = until.plus(until.get() - now.get());
         let failed_later = now.plus(until.get() - now.get());
         let rows = self
-            .fetch_all(sql, (now, too_late, now, failed_later, limit))
+            .fetch_all(sql, (now, too_late, now, failed_later, except, limit))
             .await?;
         let mut leased = Vec::with_capacity(rows.len());
         for row in &rows {
@@ -125,6 +134,7 @@ impl Webhooks for SqlStore {
 async fn create(
     tx: &mut Tx,
     tenant: TenantId,
+    by: Option<KeyId>,
     webhook: &Webhook,
     secret: &WebhookSecret,
     limit: u32,
@@ -134,6 +144,7 @@ async fn create(
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
+    check_key(tx, by, webhook.created_at).await?;
     let sql = "SELECT uid FROM webhooks WHERE app_id = ?";
     let existing = tx.fetch_all(sql, tenant).await?;
     if existing.len() >= limit as usize {

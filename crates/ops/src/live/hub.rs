@@ -1,14 +1,14 @@
 //! The feeds of all applications that have readers in this process.
 
 use super::feed::Feed;
+use admission::{Pool, Requester, Work};
 use model::error::Result;
-use model::{AppId, EventId};
+use model::{AppId, EventId, PoolKind};
 use parking_lot::Mutex;
 use ports::{ChangeLog, ChangeNotifier, Notification};
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -19,16 +19,15 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a feed without readers is kept for those that reconnect, and for the next request of a
 /// reader that polls.
 const KEEP_FEED: Duration = Duration::from_secs(30);
-/// How many readers may read the log by themselves at the same time. They must not delay other
-/// requests.
-const CATCHING_UP: usize = 4;
-/// How many users' chats are read at the same time. After a restart, all of them come back at once.
-const READING_MEMBERS: usize = 8;
+/// How many readers may read the log or their memberships by themselves at the same time. They must
+/// not delay other requests, although all of them come back at once after a restart.
+const CATCHING_UP: usize = 8;
+/// How long a reader waits for that.
+pub(super) const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Hub {
     pub(super) log: Arc<dyn ChangeLog>,
-    pub(super) catching_up: Semaphore,
-    pub(crate) reading_members: Arc<Semaphore>,
+    pub(crate) catching_up: Pool,
     notifier: Arc<dyn ChangeNotifier>,
     feeds: Mutex<HashMap<AppId, OpenFeed>>,
     /// Started with the first reader.
@@ -45,8 +44,7 @@ impl Hub {
     pub(crate) fn new(log: Arc<dyn ChangeLog>, notifier: Arc<dyn ChangeNotifier>) -> Arc<Self> {
         Arc::new(Self {
             log,
-            catching_up: Semaphore::new(CATCHING_UP),
-            reading_members: Arc::new(Semaphore::new(READING_MEMBERS)),
+            catching_up: Pool::new(PoolKind::CatchUps, CATCHING_UP),
             notifier,
             feeds: Mutex::default(),
             tasks: OnceLock::new(),
@@ -83,6 +81,7 @@ impl Hub {
         let open = feeds.entry(app).or_insert_with(|| {
             let feed = Feed::new(app, start);
             let following = Arc::clone(&feed).follow(Arc::clone(&self.log));
+            let following = Work::of(Requester::of(app, None)).run(following);
             OpenFeed {
                 feed,
                 last_used: Instant::now(),

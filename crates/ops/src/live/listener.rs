@@ -2,7 +2,7 @@
 
 use super::event::{Event, Events, PageSize, read_fitting};
 use super::feed::{Feed, RETRY_PAUSE};
-use super::hub::{Hub, MAX_BEHIND};
+use super::hub::{Hub, MAX_BEHIND, TURN_TIMEOUT};
 use super::membership::{InChat, Membership};
 use model::error::Result;
 use model::{AppId, EventId, Signal};
@@ -166,18 +166,20 @@ impl Listener {
             return Ok(None);
         }
         let (hub, app) = (Arc::clone(&self.hub), self.feed.app);
-        let permit = hub.catching_up.acquire().await;
-        let _permit = permit.expect("the semaphore is never closed");
         let limit = match self.membership {
             None => READ_LIMIT,
             Some(_) => READ_LIMIT_OF_USER,
         };
+        let permit = hub.catching_up.acquire(TURN_TIMEOUT).await?;
         let Some(logged) = hub.log.changes_after(app, self.last, limit).await? else {
             return Ok(None);
         };
         let last = logged.last().map_or(self.last, |logged| logged.id);
+        // Selecting may need a permit, too.
+        drop(permit);
         // Before their objects are read, which costs more.
         let logged = self.select(logged, last).await?;
+        let _permit = hub.catching_up.acquire(TURN_TIMEOUT).await?;
         read_fitting(&*hub.log, app, logged, last, PageSize::OF_READER).await
     }
 }

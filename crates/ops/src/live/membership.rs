@@ -2,13 +2,14 @@
 //! the time of joining.
 
 use super::event::Event;
+use super::hub::TURN_TIMEOUT;
+use admission::Pool;
 use model::error::Result;
 use model::{ChangedObject, LoggedChange, Number, TenantId, User};
 use ports::Members;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// A reader that is behind learns at least this often of which chats the user is still a member.
@@ -18,7 +19,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(4);
 pub(crate) struct Membership {
     members: Arc<dyn Members>,
     /// Limits how many readers use `members` at the same time.
-    reading: Arc<Semaphore>,
+    reading: Pool,
     tenant: TenantId,
     user: User,
     chats: Option<Chats>,
@@ -72,7 +73,7 @@ struct Chats {
 impl Membership {
     pub(crate) fn new(
         members: Arc<dyn Members>,
-        reading: Arc<Semaphore>,
+        reading: Pool,
         tenant: TenantId,
         user: User,
     ) -> Self {
@@ -122,8 +123,7 @@ impl Membership {
 
     async fn read_chats(&mut self) -> Result<()> {
         if self.chats.is_none() {
-            let permit = self.reading.acquire().await;
-            let _permit = permit.expect("the semaphore is never closed");
+            let _permit = self.reading.acquire(TURN_TIMEOUT).await?;
             let read_at = Instant::now();
             let joined_at = self.members.memberships(self.tenant, &self.user).await?;
             self.chats = Some(Chats { joined_at, read_at });

@@ -360,7 +360,7 @@ impl OneUser {
     fn membership(self: &Arc<Self>, hub: &Hub) -> Membership {
         let tenant = model::testing::tenant(app());
         let user = User::parse("ada").unwrap();
-        Membership::new(self.clone(), hub.reading_members.clone(), tenant, user)
+        Membership::new(self.clone(), hub.catching_up.clone(), tenant, user)
     }
 }
 

@@ -3,8 +3,9 @@
 use super::schedule::{after_failure, after_success, page_size};
 use super::signature::signatures;
 use crate::live::{self, EventPage};
+use admission::{Requester, Work};
 use model::error::Result;
-use model::{Millis, WebhookState, clock};
+use model::{AppId, Millis, WebhookState, clock};
 use ports::retry::retry;
 use ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
 use std::sync::Arc;
@@ -34,7 +35,7 @@ pub enum Sent {
     Full,
     /// The receiver has accepted it.
     Accepted,
-    /// It failed, or was not sent because the process stops.
+    /// It failed, or was not sent.
     Failed,
 }
 
@@ -51,17 +52,27 @@ impl WebhookSender {
         }
     }
 
-    /// Up to `limit` webhooks whose next request is due. Each must be passed to `send`.
-    pub async fn lease_due(&self, limit: u32) -> Result<Vec<LeasedWebhook>> {
+    /// Up to `limit` webhooks whose next request is due, but none of the applications `except`.
+    /// Each must be passed to `send` or `give_back`.
+    pub async fn lease_due(&self, limit: u32, except: &[AppId]) -> Result<Vec<LeasedWebhook>> {
         let now = clock::now();
         let until = now.plus(LEASE_MS);
-        self.webhooks.lease_webhooks(now, until, limit).await
+        self.webhooks
+            .lease_webhooks(now, until, limit, except)
+            .await
+    }
+
+    /// Ends a lease without a request.
+    pub async fn give_back(&self, leased: &LeasedWebhook) -> Result<Sent> {
+        retry(|| self.webhooks.end_lease(leased, &leased.webhook.state)).await?;
+        Ok(Sent::Failed)
     }
 
     /// Sends one request, and stores the result.
     pub async fn send(&self, leased: &LeasedWebhook, stop: &CancellationToken) -> Result<Sent> {
         let before = &leased.webhook.state;
-        let sent = self.send_next(leased, stop).await;
+        let work = Work::of(Requester::of(leased.app, None));
+        let sent = work.run(self.send_next(leased, stop)).await;
         // The lease also ends if nothing was sent, so that the next worker does not have to wait.
         let state = sent.as_ref().map_or(before, |(state, _)| state);
         retry(|| self.webhooks.end_lease(leased, state)).await?;

@@ -167,12 +167,14 @@ fn a_secret_is_read_from_its_file() {
 }
 
 #[test]
-fn rate_limits_are_on_by_default_unless_the_api_listens_on_loopback() {
-    let rates = |flags: &[&str]| standalone(flags).serving.rates();
-    let public = "--listen=0.0.0.0:8080";
-    let default = Rates::parse("general=100/s,create=50/s").unwrap();
-    assert_eq!(rates(&[public]), default);
-    assert_eq!(rates(&[public, "--rate-limit=off"]), Rates::OFF);
+fn rate_limits_are_on_by_default_whenever_keys_are() {
+    let rates = |flags: &[&str]| standalone(flags).serving.rates().to_string();
+    let keys = "--auth-mode=keys";
+    assert_eq!(
+        rates(&[keys]),
+        "general=100/s,create=50/s,key=5000/s,users=5000/s"
+    );
+    assert_eq!(rates(&[keys, "--rate-limit=off"]), "off");
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Metrics of events, and of the streams and webhooks that receive them.
 
 use super::time::{DURATION_BUCKETS, seconds_between};
-use crate::declare::{counter, counters, gauge, histogram};
+use crate::declare::{counters, gauge, histogram};
 use crate::declare_metrics;
 use model::Millis;
-use prometheus::{Histogram, IntCounter, IntCounterVec, IntGauge};
+use prometheus::{Histogram, IntCounterVec, IntGauge};
 
 declare_metrics!(
     static EVENT_DELAY: Histogram = histogram(
@@ -13,11 +13,6 @@ declare_metrics!(
         DURATION_BUCKETS,
     );
     static STREAMS: IntGauge = gauge("chat_streams", "Open streams of events and waiting polls.");
-    static STREAMS_REFUSED: IntCounter = counter(
-        "chat_streams_refused_total",
-        "Streams and polls refused because CHAT_MAX_STREAMS were open, \
-         or nearly all of them by one application.",
-    );
     static WEBHOOK_REQUESTS: IntCounterVec = counters(
         "chat_webhook_requests_total",
         "Requests to webhooks, by outcome.",
@@ -36,11 +31,6 @@ pub fn stream_opened() {
 
 pub fn stream_closed() {
     STREAMS.dec();
-}
-
-/// A stream or a waiting poll was refused, because too many were open.
-pub fn stream_refused() {
-    STREAMS_REFUSED.inc();
 }
 
 /// A request was sent to a webhook.

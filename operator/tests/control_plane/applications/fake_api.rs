@@ -31,6 +31,8 @@ pub(super) struct FakeChatApi {
     /// Whether every second create is refused with 429.
     pub(super) is_rate_limited: Arc<AtomicBool>,
     has_refused: Arc<AtomicBool>,
+    /// Whether requests that show an application or set its quota are refused with 429.
+    pub(super) is_overloaded: Arc<AtomicBool>,
 }
 
 #[derive(Clone, Default)]
@@ -38,6 +40,8 @@ pub(super) struct FakeApplication {
     name: Value,
     pub(super) token: String,
     pub(super) quota: Value,
+    /// `None` until it is set.
+    pub(super) rate_limit: Option<Value>,
     pub(super) is_deleted: bool,
     /// Each key, and whether it was revoked.
     pub(super) keys: Vec<(String, bool)>,
@@ -47,6 +51,11 @@ impl FakeApplication {
     pub(super) fn active_keys(&self) -> Vec<String> {
         let active = self.keys.iter().filter(|(_, is_revoked)| !is_revoked);
         active.map(|(key, _)| key.clone()).collect()
+    }
+
+    fn json(&self) -> Value {
+        let rates = self.rate_limit.clone().unwrap_or_else(|| json!({}));
+        json!({ "token": self.token, "quota": self.quota, "rate_limit": rates })
     }
 
     fn add_key(&mut self) -> String {
@@ -72,6 +81,10 @@ impl FakeChatApi {
             .route("/api/v1/applications", post(create_application))
             .route("/api/v1/applications/{token}", application)
             .route("/api/v1/applications/{token}/quota", put(set_quota))
+            .route(
+                "/api/v1/applications/{token}/rate_limit",
+                put(set_rate_limit),
+            )
             .route(
                 "/api/v1/applications/{token}/keys",
                 get(list_keys).post(add_key),
@@ -161,8 +174,8 @@ async fn create_application(
         return StatusCode::UNPROCESSABLE_ENTITY.into_response();
     }
     let api_key = is_new.then(|| application.add_key());
-    let (token, quota) = (&application.token, &application.quota);
-    let body = json!({ "token": token, "quota": quota, "api_key": api_key });
+    let mut body = application.json();
+    body["api_key"] = json!(api_key);
     (StatusCode::CREATED, Json(body)).into_response()
 }
 
@@ -171,12 +184,15 @@ async fn show_application(
     Path(token): Path<String>,
     headers: HeaderMap,
 ) -> Response {
+    if api.is_overloaded.load(Ordering::SeqCst) {
+        return StatusCode::TOO_MANY_REQUESTS.into_response();
+    }
     let sent = bearer(&headers).to_owned();
     let is_valid = |one: &FakeApplication| {
         one.token == token && !one.is_deleted && one.active_keys().contains(&sent)
     };
     match api.applications().into_iter().find(is_valid) {
-        Some(shown) => Json(json!({ "token": token, "quota": shown.quota })).into_response(),
+        Some(shown) => Json(shown.json()).into_response(),
         None => StatusCode::UNAUTHORIZED.into_response(),
     }
 }
@@ -187,7 +203,20 @@ async fn set_quota(
     headers: HeaderMap,
     Json(quota): Json<Value>,
 ) -> Response {
+    if api.is_overloaded.load(Ordering::SeqCst) {
+        return StatusCode::TOO_MANY_REQUESTS.into_response();
+    }
     let set = api.change(&headers, &token, |one| one.quota = quota);
+    set.map(|()| StatusCode::OK).into_response()
+}
+
+async fn set_rate_limit(
+    State(api): State<FakeChatApi>,
+    Path(token): Path<String>,
+    headers: HeaderMap,
+    Json(rates): Json<Value>,
+) -> Response {
+    let set = api.change(&headers, &token, |one| one.rate_limit = Some(rates));
     set.map(|()| StatusCode::OK).into_response()
 }
 

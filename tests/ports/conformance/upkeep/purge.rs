@@ -226,7 +226,7 @@ pub(crate) async fn only_keys_that_expired_or_were_revoked_long_ago_are_removed(
     ];
     let recent = [ending(late, None), ending(None, late), ending(None, None)];
     for key in old.iter().chain(&recent) {
-        assert!(retry(|| store.applications.add_key(tenant.id, key.clone(), 9)).await);
+        assert!(retry(|| store.applications.add_key(tenant.id, None, key.clone(), 9)).await);
     }
     loop {
         let removed = retry(|| store.upkeep.remove_old(3, NOW)).await;

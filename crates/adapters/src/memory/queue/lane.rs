@@ -1,11 +1,11 @@
-//! First in, first out, for any number of producers and consumers.
+//! A queue for any number of producers and consumers, in which requesters take turns.
 
+use admission::{FairQueue, Requester};
 use parking_lot::Mutex;
-use std::collections::VecDeque;
 use tokio::sync::Notify;
 
 pub(super) struct Lane<T> {
-    items: Mutex<VecDeque<T>>,
+    items: Mutex<FairQueue<T>>,
     pushed: Notify,
 }
 
@@ -19,13 +19,13 @@ impl<T> Default for Lane<T> {
 }
 
 impl<T> Lane<T> {
-    pub(super) fn push(&self, item: T) {
-        self.items.lock().push_back(item);
+    pub(super) fn push(&self, requester: Requester, item: T) {
+        self.items.lock().push(requester, item);
         self.pushed.notify_one();
     }
 
     pub(super) fn try_pop(&self) -> Option<T> {
-        self.items.lock().pop_front()
+        self.items.lock().pop()
     }
 
     /// Waits for an item. Dropping the future loses none.

@@ -4,6 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use model::error::{Error, Result};
+use model::rates::Rates;
 use model::{AppId, KeyId, KeyRecord, Millis, Quota, Token, Usage};
 use ports::ApplicationRecord;
 use serde::{Deserialize, Serialize};
@@ -14,6 +15,7 @@ struct CachedApplication {
     idem_salt: String,
     keys: Vec<CachedKey>,
     quota: Quota,
+    rate_limit: Rates,
     used: Usage,
 }
 
@@ -35,6 +37,7 @@ pub(super) fn encode(tenant: &ApplicationRecord) -> Result<String> {
         idem_salt,
         keys,
         quota,
+        rate_limit,
         used,
     } = tenant;
     let keys = keys.iter().map(|key| CachedKey {
@@ -50,6 +53,7 @@ pub(super) fn encode(tenant: &ApplicationRecord) -> Result<String> {
         idem_salt: URL_SAFE_NO_PAD.encode(idem_salt),
         keys: keys.collect(),
         quota: *quota,
+        rate_limit: *rate_limit,
         used: *used,
     };
     serde_json::to_string(&application).map_err(Error::internal)
@@ -73,6 +77,7 @@ pub(super) fn decode(text: &str, token: Token) -> Option<ApplicationRecord> {
         idem_salt: bytes(&application.idem_salt)?,
         keys: keys.collect::<Option<_>>()?,
         quota: application.quota,
+        rate_limit: application.rate_limit,
         used: application.used,
     })
 }
@@ -114,6 +119,7 @@ mod tests {
                 messages: Some(5),
                 bytes: None,
             },
+            rate_limit: Rates::parse("key=9/s").unwrap(),
             used: Usage {
                 chats: 2,
                 messages: 6,

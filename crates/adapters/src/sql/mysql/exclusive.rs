@@ -20,7 +20,7 @@ impl SqlStore {
     /// work. Stops `work` with an error if the connection to the server is lost, or if another
     /// server becomes the primary: that one does not know the lock.
     pub async fn with_index_lock<T>(&self, work: impl Future<Output = T>) -> Result<Option<T>> {
-        let mut conn = self.backend.acquire(&self.writes).await?.detach();
+        let mut conn = self.backend.acquire(&self.writes.pool).await?.detach();
         let mut limits = Limits::new(&self.backend);
         let locked = limits.run(async {
             conn.execute(CLOSE_WHEN_IDLE).await?;

@@ -1,0 +1,137 @@
+//! Verifies the credential of a request, at its beginning and again while it lasts.
+//!
+//! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys
+//! of applications, and `SigningKeys` the tokens of users.
+
+use crate::state::ApiState;
+use admission::{Requester, Work};
+use http::{HeaderMap, HeaderValue, header};
+use model::error::{Error, Result};
+use model::user_tokens::is_user_token;
+use model::{KeyId, Number, User, clock};
+use ops::{Credential, Role};
+use process::settings::Auth;
+use secrecy::{ExposeSecret, SecretString};
+use subtle::ConstantTimeEq;
+
+/// The header `Authorization`. `None` also if there are two, because either could be the intended
+/// one.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Authorization(Option<HeaderValue>);
+
+/// Who a request is from, as far as is known without a look-up.
+pub(crate) struct Claimed<'a> {
+    pub(crate) credential: Credential<'a>,
+    pub(crate) user: Option<User>,
+}
+
+/// The access that a request was given. It can end while the request lasts.
+#[derive(Clone, Debug)]
+pub(crate) struct Grant {
+    pub(crate) authorization: Authorization,
+    /// That of the application.
+    pub(crate) token: String,
+    /// The chat of which the user has to be a member.
+    pub(crate) chat: Option<Number>,
+}
+
+impl Authorization {
+    pub(crate) fn of(headers: &HeaderMap) -> Self {
+        let mut values = headers.get_all(header::AUTHORIZATION).iter();
+        let mut only = values.next().filter(|_| values.next().is_none()).cloned();
+        // So that `Debug` hides it.
+        only.iter_mut().for_each(|value| value.set_sensitive(true));
+        Self(only)
+    }
+
+    /// The bearer token (RFC 6750, 2.1).
+    pub(crate) fn bearer(&self) -> Option<&str> {
+        let (scheme, token) = self.0.as_ref()?.to_str().ok()?.split_once(' ')?;
+        let token = token.trim();
+        (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then_some(token)
+    }
+
+    /// The token of a user, valid or not. It restricts the request, even if no credential is
+    /// required.
+    pub(crate) fn user_token(&self) -> Option<&str> {
+        self.bearer().filter(|sent| is_user_token(sent))
+    }
+
+    /// What was sent, if it is taken for a key.
+    pub(crate) fn credential(&self, auth: &Auth) -> Credential<'_> {
+        match (auth, self.bearer()) {
+            (Auth::None, _) => Credential::Open,
+            (Auth::Keys { .. }, None) => Credential::Missing,
+            (Auth::Keys { admin_keys }, Some(sent)) => {
+                if admin_keys.iter().any(|key| is_same_key(key, sent)) {
+                    Credential::Admin
+                } else {
+                    Credential::Key(sent)
+                }
+            }
+        }
+    }
+
+    /// Fails for the token of a user that is not valid for the application `token`. For a valid
+    /// one, the credential is the one that has issued it, which may have ended since.
+    pub(crate) fn claimed(&self, api: &ApiState, token: &str) -> Result<Claimed<'_>> {
+        let settings = &api.settings;
+        let Some(sent) = self.user_token() else {
+            let credential = self.credential(&settings.auth);
+            return Ok(Claimed {
+                credential,
+                user: None,
+            });
+        };
+        let (admin_keys, without_key) = match &settings.auth {
+            Auth::Keys { admin_keys } => (Some(&admin_keys[..]), Credential::Admin),
+            Auth::None => (None, Credential::Open),
+        };
+        let (user, issuer) = settings
+            .signing_keys
+            .verify(sent, token, admin_keys, clock::now())?;
+        Ok(Claimed {
+            credential: issuer.map_or(without_key, Credential::IssuedBy),
+            user: Some(user),
+        })
+    }
+}
+
+impl Claimed<'_> {
+    /// The id of the key that was sent or has issued the token, whether it is valid or not.
+    pub(crate) fn key_id(&self) -> Option<KeyId> {
+        match self.credential {
+            Credential::Key(sent) => KeyId::parse(sent.strip_prefix("cs_")?.split('_').next()?),
+            Credential::IssuedBy(id) => Some(id),
+            Credential::Open | Credential::Admin | Credential::Missing => None,
+        }
+    }
+}
+
+impl Grant {
+    /// Fails if the access has ended. It lasts while that cannot be checked.
+    pub(crate) async fn check(&self, api: &ApiState) -> Result<()> {
+        let checking = async {
+            let Claimed { credential, user } = self.authorization.claimed(api, &self.token)?;
+            let tenant = api.ops.authenticate(&self.token, credential).await?.tenant;
+            match (&user, self.chat) {
+                (Some(user), Some(chat)) => {
+                    api.ops.authorize_chat(tenant, Role::User(user), chat).await
+                }
+                _ => Ok(()),
+            }
+        };
+        // Otherwise a caller could prevent the check by using up its share.
+        match Work::of(Requester::SYSTEM).run(checking).await {
+            Err(
+                ended @ (Error::Unauthenticated | Error::InvalidUserToken(_) | Error::NotFound),
+            ) => Err(ended),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Compares in constant time, so that the duration does not reveal how much of the key is correct.
+fn is_same_key(key: &SecretString, sent: &str) -> bool {
+    key.expose_secret().as_bytes().ct_eq(sent.as_bytes()).into()
+}
