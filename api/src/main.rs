@@ -46,7 +46,8 @@ fn main() -> ExitCode {
 /// Serves requests until a stop signal, then shuts down.
 async fn run(settings: &Api) -> Result<()> {
     let servers = settings.servers.endpoints()?;
-    let api_settings = ApiSettings::new(&settings.serving, settings.page, &settings.webhooks)?;
+    let serving = process::fit_to_open_files(&settings.serving);
+    let api_settings = ApiSettings::new(&serving, settings.page, &settings.webhooks)?;
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
     let api = bind(settings.serving.listen, "CHAT_LISTEN").await?;
     let admin = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
@@ -69,7 +70,7 @@ async fn run(settings: &Api) -> Result<()> {
         cluster.limiter.clone(),
         api_settings,
     );
-    let limits = ServeLimits::from(&settings.serving);
+    let limits = ServeLimits::from(&serving);
     let api_server = tokio::spawn(process::serve(api, router, limits, stop.clone()));
 
     cluster.stopped(&stop).await;

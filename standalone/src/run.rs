@@ -22,7 +22,8 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(9_500);
 
 /// Runs until a stop signal, then shuts down.
 pub(crate) async fn run(settings: &Standalone) -> Result<()> {
-    let mut api_settings = ApiSettings::new(&settings.serving, settings.page, &settings.webhooks)?;
+    let serving = process::fit_to_open_files(&settings.serving);
+    let mut api_settings = ApiSettings::new(&serving, settings.page, &settings.webhooks)?;
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
     let data_dir = std::path::absolute(&settings.data_dir)?;
     let _lock = lock::lock(&data_dir)?;
@@ -71,7 +72,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
     let webhook_sender = ops.webhook_sender(webhook_client);
     let webhook_task = tokio::spawn(worker::send_webhooks(webhook_sender, stop.clone()));
     let router = api::router(ops, embedded.limiter.clone(), api_settings);
-    let limits = ServeLimits::from(&settings.serving);
+    let limits = ServeLimits::from(&serving);
     let api_server = tokio::spawn(process::serve(api_listener, router, limits, stop.clone()));
 
     stop.cancelled().await;

@@ -4,6 +4,7 @@
 mod admin;
 mod command_line;
 pub mod logging;
+mod open_files;
 mod run;
 mod serve;
 pub mod settings;
@@ -11,6 +12,7 @@ pub mod shutdown;
 
 pub use admin::{AdminServer, admin_router};
 pub use command_line::is_known;
+pub use open_files::fit_to_open_files;
 pub use run::{
     bind, block_on, block_on_one_thread, print, run, start_logging, start_traces, warn_of_plaintext,
 };

@@ -6,6 +6,7 @@
 
 mod connection;
 mod unread_body;
+mod unsent;
 
 use crate::settings::Serving;
 use axum::Router;
@@ -42,6 +43,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(6);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often the server looks for connections to close, and how long one may take to close.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How many connections that were closed for new ones may still be ending.
+const MAX_CLOSING: usize = 64;
+/// How many responses of all connections may wait for their clients. Even a refusal takes some
+/// kilobytes, and one connection of HTTP/2 can have 200.
+const MAX_WAITING_RESPONSES: usize = 10_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ServeLimits {
@@ -55,8 +61,8 @@ pub struct ServeLimits {
     pub header_timeout: Duration,
     /// How long a connection may be idle, before its first request or between two.
     pub idle_timeout: Duration,
-    /// How long a client may read nothing while there is something to send. Only Linux supports
-    /// this.
+    /// How long a client may read nothing while there is something to send. With HTTP/1.1, only
+    /// Linux supports this.
     pub write_timeout: Duration,
 }
 
@@ -152,6 +158,7 @@ impl Connections {
                 () = self.one_ends(), if !self.open.is_empty() => continue,
                 _ = checks.tick() => {
                     self.close_timed_out();
+                    self.limit_waiting_responses();
                     continue;
                 }
                 accepted = accept(listener, write_timeout) => accepted,
@@ -191,13 +198,26 @@ impl Connections {
         self.open.len().saturating_sub(streaming)
     }
 
-    /// If all connections are in use, closes the one that has been idle longest.
+    /// If all connections are in use, closes the one that has been idle longest. It does not wait
+    /// for that client, who could otherwise delay all new ones.
     async fn make_room(&mut self) {
-        while self.counted() >= self.limits.max_connections as usize {
+        let most = self.limits.max_connections as usize;
+        while self.counted() >= most {
             let open = self.open.values();
             let idle = open.filter_map(|open| Some((open.0.idle_since()?, open)));
-            if let Some((_, longest_idle)) = idle.min_by_key(|(since, _)| *since) {
+            let (closing, idle): (Vec<_>, Vec<_>) =
+                idle.partition(|(_, open)| open.0.close.is_cancelled());
+            let is_crowded = closing.len() >= MAX_CLOSING;
+            if !is_crowded && self.counted() < most + closing.len() {
+                return;
+            }
+            let candidates = if is_crowded { closing } else { idle };
+            if let Some((_, longest_idle)) = candidates.into_iter().min_by_key(|(since, _)| *since)
+            {
                 close(longest_idle);
+                if !is_crowded {
+                    continue;
+                }
             }
             let streaming = Arc::clone(&self.streaming);
             tokio::select! {
@@ -209,9 +229,36 @@ impl Connections {
     }
 
     fn close_timed_out(&self) {
-        let (open, limits) = (self.open.values(), self.limits);
-        open.filter(|(open, _)| open.has_timed_out(limits.header_timeout, limits.idle_timeout))
-            .for_each(close);
+        let limits = self.limits;
+        for entry in self.open.values() {
+            let (open, _) = entry;
+            let is_closing = open.close.is_cancelled();
+            // A proxy may use the connection for other clients, whose requests get time to end.
+            let write_timeout =
+                limits.write_timeout * (1 + u32::from(is_closing && open.has_requests()));
+            if open.has_timed_out(limits.header_timeout, limits.idle_timeout)
+                || open.unsent.stalled_for() >= write_timeout
+            {
+                close(entry);
+            }
+        }
+    }
+
+    /// Disconnects the clients for which most responses wait.
+    fn limit_waiting_responses(&self) {
+        let open = self
+            .open
+            .values()
+            .map(|(open, task)| (open.waiting_responses(), task));
+        let mut open: Vec<_> = open.filter(|(waiting, _)| *waiting > 1).collect();
+        open.sort_unstable_by_key(|(waiting, _)| *waiting);
+        let mut kept = 0;
+        for (waiting, task) in open {
+            kept += waiting;
+            if kept > MAX_WAITING_RESPONSES {
+                task.abort();
+            }
+        }
     }
 
     async fn one_ends(&mut self) {

@@ -158,7 +158,8 @@ pub struct Serving {
     #[arg(long, env = "CHAT_MAX_CONNECTIONS", default_value = "1000", value_parser = value_parser!(u32).range(1..=100_000))]
     pub max_connections: u32,
     /// Maximum streams of events and waiting polls. Each needs a connection, which does not count
-    /// as one of CHAT_MAX_CONNECTIONS, and an open file. 0 to 100000.
+    /// as one of CHAT_MAX_CONNECTIONS, and an open file. Both limits are lowered if there are too
+    /// few files. 0 to 100000.
     #[arg(long, env = "CHAT_MAX_STREAMS", default_value = "10000", value_parser = value_parser!(u32).range(0..=100_000))]
     pub max_streams: u32,
     /// Numbers reserved at once per chat; a killed process leaves at most this many unused. 1 to

@@ -3,10 +3,12 @@
 
 use super::cancelled;
 use super::unread_body::SharedBody;
+use super::unsent::{Part, Unsent};
 use axum::Router;
 use http::header::{CONNECTION, HeaderValue};
 use http::{Request, Version};
-use hyper::body::Incoming;
+use http_body_util::BodyExt;
+use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
@@ -25,6 +27,8 @@ use tokio_util::sync::CancellationToken;
 use tower::Service;
 
 const MAX_HEADER_BYTES: u32 = 64 * 1024;
+/// How much of its bodies an HTTP/2 client may send before a handler reads them.
+const WINDOW_BYTES: u32 = 256 * 1024;
 /// How long the first request of a new connection may be on its way before the connection counts as
 /// idle.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -38,6 +42,7 @@ pub struct Connection {
     /// Once this is cancelled, every HTTP/1.1 response says `Connection: close`.
     pub shutdown: CancellationToken,
     streaming: Arc<Streaming>,
+    pub(super) unsent: Unsent,
     state: Mutex<State>,
 }
 
@@ -52,6 +57,8 @@ pub(super) struct Streaming {
 struct State {
     /// Requests without a response.
     requests: usize,
+    /// Those of them whose response waits only for the rest of their body.
+    discarding: usize,
     /// Responses that do not end by themselves.
     streams: usize,
     /// Whether no request has arrived yet.
@@ -74,8 +81,10 @@ impl Connection {
             close: CancellationToken::new(),
             shutdown,
             streaming,
+            unsent: Unsent::default(),
             state: Mutex::new(State {
                 requests: 0,
+                discarding: 0,
                 streams: 0,
                 is_new: true,
                 receives_request: false,
@@ -89,21 +98,28 @@ impl Connection {
     pub(super) async fn serve(self: Arc<Self>, stream: TcpStream, router: Router) {
         let service = service_fn(|mut request: Request<Incoming>| {
             let is_http2 = request.version() == Version::HTTP_2;
-            let in_progress = self.begin_request(is_http2);
+            let mut in_progress = self.begin_request(is_http2);
             request.extensions_mut().insert(Arc::clone(&self));
             let (head, body) = request.into_parts();
             let body = SharedBody::new(body, &head.headers);
             let response = router.clone().call(Request::from_parts(head, body.clone()));
             async move {
                 let mut response = response.await?;
-                let is_usable = body.discard_rest().await && !in_progress.0.shutdown.is_cancelled();
+                if !body.is_end_stream() {
+                    in_progress.begin_discarding();
+                }
+                let connection = &in_progress.connection;
+                let is_usable = body.discard_rest().await && !connection.shutdown.is_cancelled();
                 // In HTTP/2, an unread body ends only its stream, and GOAWAY announces a stop.
                 if !is_http2 && !is_usable {
                     let close = HeaderValue::from_static("close");
                     response.headers_mut().insert(CONNECTION, close);
                 }
-                drop(in_progress);
-                Ok::<_, Infallible>(response)
+                let unsent = is_http2.then(|| connection.unsent.clone());
+                let watch = move |bytes| Part::new(bytes, unsent.as_ref());
+                Ok::<_, Infallible>(
+                    response.map(|body| body.map_frame(move |frame| frame.map_data(&watch))),
+                )
             }
         });
         let reader = Arc::clone(&self);
@@ -113,6 +129,7 @@ impl Connection {
         http.http1().header_read_timeout(None);
         http.http1().max_buf_size(MAX_HEADER_BYTES as usize);
         http.http2().max_header_list_size(MAX_HEADER_BYTES);
+        http.http2().initial_connection_window_size(WINDOW_BYTES);
         let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
         let ended = tokio::select! {
             biased;
@@ -143,12 +160,22 @@ impl Connection {
         self.state.lock().streams > 0
     }
 
-    /// `None` if a request is in progress or may be on its way.
+    /// `None` if a request is being processed or may be on its way.
     pub(super) fn idle_since(&self) -> Option<Instant> {
         let state = self.state.lock();
         let expects_request = state.is_new || state.receives_request;
         let is_idle = !expects_request || state.last_change.elapsed() >= FIRST_REQUEST_TIMEOUT;
-        (state.requests + state.streams == 0 && is_idle).then_some(state.last_change)
+        (state.requests == state.discarding && state.streams == 0 && is_idle)
+            .then_some(state.last_change)
+    }
+
+    pub(super) fn has_requests(&self) -> bool {
+        self.state.lock().requests > 0
+    }
+
+    /// The number of responses that wait for the client.
+    pub(super) fn waiting_responses(&self) -> usize {
+        self.state.lock().discarding + self.unsent.count()
     }
 
     /// Whether the client has not sent a request in time.
@@ -176,17 +203,33 @@ impl Connection {
         state.is_new = false;
         state.receives_request = false;
         state.is_http2 = is_http2;
-        RequestInProgress(Arc::clone(self))
+        RequestInProgress {
+            connection: Arc::clone(self),
+            is_discarding: false,
+        }
     }
 }
 
 /// Counts a request until it is dropped, which also happens if the client cancels it.
-struct RequestInProgress(Arc<Connection>);
+struct RequestInProgress {
+    connection: Arc<Connection>,
+    is_discarding: bool,
+}
+
+impl RequestInProgress {
+    fn begin_discarding(&mut self) {
+        self.is_discarding = true;
+        let mut state = self.connection.state.lock();
+        state.discarding += 1;
+        state.last_change = Instant::now();
+    }
+}
 
 impl Drop for RequestInProgress {
     fn drop(&mut self) {
-        let mut state = self.0.state.lock();
+        let mut state = self.connection.state.lock();
         state.requests -= 1;
+        state.discarding -= usize::from(self.is_discarding);
         state.last_change = Instant::now();
     }
 }
