@@ -260,7 +260,7 @@ async fn one_application_cannot_take_the_last_streams() {
     .await;
     let path = format!("{}/events", system.create_application().await);
     let mut streams = Vec::new();
-    for _ in 0..9 {
+    for _ in 0..7 {
         streams.push(EventStream::open(&system, &path, "", "").await);
     }
     let call = system.call(Method::GET, &path);

@@ -290,9 +290,9 @@ async fn a_user_can_open_ten_streams() {
     let call = ada.call(Method::GET, &format!("{application}/events"));
     let call = call.header("accept", "text/event-stream");
     call.send().await.expect_problem(429, "rate-limited");
-    // A poll reads as much as a stream.
+    // The error advises this.
     let poll = format!("{application}/events?after=0-00000000");
-    ada.get(&poll).await.expect_problem(429, "rate-limited");
+    ada.get(&poll).await.expect(200);
     follow(&system, &application, "bob", "").await;
     streams.pop();
     follow(&system, &application, "ada", "").await;
@@ -426,4 +426,53 @@ async fn typing_is_reported_once_a_second() {
     // Two are accepted at once.
     let allowed = 3 + started.elapsed().as_secs();
     assert!(reported <= allowed, "{reported} of {MESSAGES}");
+}
+
+#[tokio::test]
+async fn in_a_large_chat_only_the_user_learns_of_a_read_position() {
+    let system = start_system().await;
+    let chat = system.create_chat().await;
+    let application = application_of(&chat);
+    system.create_message(&chat, "first").await;
+    for member in 0..51 {
+        join(&system, &chat, &format!("user{member}")).await;
+    }
+    let mut own = follow(&system, application, "user0", "").await;
+    let mut other = follow(&system, application, "user1", "").await;
+    let reader = user(&system, application, "user0").await;
+    let read = reader
+        .put(&format!("{chat}/read"), json!({ "through": 1 }))
+        .await;
+    read.expect(204);
+    for (stream, expected) in [(&mut own, "read"), (&mut other, "typing")] {
+        stream.next().await.unwrap();
+        assert_eq!(next_event(stream).await, event(expected, "user0"));
+        reader
+            .put(&format!("{chat}/typing"), json!({}))
+            .await
+            .expect(204);
+    }
+}
+
+#[tokio::test]
+async fn a_user_can_type_in_several_chats_at_once() {
+    let system = start_system().await;
+    let application = system.create_application().await;
+    let bot = user(&system, &application, "bot").await;
+    let mut chats = Vec::new();
+    for _ in 0..5 {
+        let chat = system.create_chat_in(&application).await;
+        join(&system, &chat, "bot").await;
+        chats.push(chat);
+    }
+    let mut stream = follow(&system, &application, "bot", "").await;
+    stream.next().await.unwrap();
+    for chat in &chats {
+        bot.put(&format!("{chat}/typing"), json!({}))
+            .await
+            .expect(204);
+    }
+    for _ in &chats {
+        assert_eq!(next_event(&mut stream).await, event("typing", "bot"));
+    }
 }

@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::rates::Rate;
-use model::{Number, SignalKind, UserId, clock};
+use model::{Number, UserId, clock};
 use ops::Action;
 use std::sync::Arc;
 use wire::{List, MemberChat};
@@ -87,7 +87,7 @@ async fn list_chats_of_user(
 
 /// Record how far the user has read a chat.
 ///
-/// Needs the token of a user. Streams of the chat get the event `read`.
+/// Needs the token of a user. Streams of the chat get the event `read`; with more than 50 members, only those of the user.
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/read",
@@ -127,7 +127,7 @@ async fn report_typing(
     let key = format!("typing:{}:{chat}", UserId::of(&tenant.token, user.as_str()));
     let rate = Rate::per_second(1).expect("the rate is valid");
     if api.limiter.take(&key, rate, clock::now()).await.allowed {
-        api.ops.signal(tenant.id, chat, user, SignalKind::Typing);
+        api.ops.report_typing(tenant.id, chat, user);
     }
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -27,6 +27,7 @@ mod mysql;
 mod numbers;
 mod pool;
 mod purge;
+mod read_positions;
 mod reader;
 mod restore;
 mod rows;
@@ -59,6 +60,7 @@ use model::error::{Error, Result};
 use model::{AppId, Uid};
 use pool::Connections;
 use ports::{Journal, Store, StoredRequest};
+use read_positions::ReadPosition;
 use sqlx::Any;
 use sqlx::any::AnyRow;
 use std::sync::Arc;
@@ -73,6 +75,7 @@ pub struct SqlStore {
     writes: Connections,
     backend: Backend,
     stored_requests: Batcher<Uid, Result<Option<(AppId, StoredRequest)>>>,
+    read_positions: Batcher<ReadPosition, Result<bool>>,
     journal: Option<Arc<dyn Journal>>,
 }
 
@@ -101,6 +104,23 @@ impl Backend {
         self.with_address((self.dialect.classify_commit)(error))
     }
 
+    /// See `SqlStore::write`.
+    async fn write<T>(
+        &self,
+        connections: &Connections,
+        work: impl AsyncFnOnce(&mut Tx) -> Result<T>,
+    ) -> Result<T> {
+        let session = self.session(connections).await?;
+        let mut tx = Tx::begin(session, self.dialect.begin_write).await?;
+        match work(&mut tx).await {
+            Ok(value) => tx.commit().await.map(|()| value),
+            Err(error) => {
+                tx.rollback().await;
+                Err(error)
+            }
+        }
+    }
+
     /// Adds the address of the server to `Unavailable` errors.
     fn with_address(&self, error: Error) -> Error {
         match (error, &self.address) {
@@ -120,11 +140,14 @@ impl SqlStore {
     fn new(reads: Connections, writes: Connections, backend: Backend) -> Self {
         let (pool, of) = (reads.clone(), backend.clone());
         let find = move |uids| reader::stored_requests(of.clone(), pool.clone(), uids);
+        let (pool, of) = (writes.clone(), backend.clone());
+        let raise = move |positions| read_positions::raise(of.clone(), pool.clone(), positions);
         Self {
             reads,
             writes,
             backend,
             stored_requests: Batcher::new(find),
+            read_positions: Batcher::new(raise),
             journal: None,
         }
     }
@@ -143,15 +166,7 @@ impl SqlStore {
 
     /// Runs `work` in a transaction that may write. Commits if it succeeds, otherwise rolls back.
     async fn write<T>(&self, work: impl AsyncFnOnce(&mut Tx) -> Result<T>) -> Result<T> {
-        let session = self.backend.session(&self.writes).await?;
-        let mut tx = Tx::begin(session, self.backend.dialect.begin_write).await?;
-        match work(&mut tx).await {
-            Ok(value) => tx.commit().await.map(|()| value),
-            Err(error) => {
-                tx.rollback().await;
-                Err(error)
-            }
-        }
+        self.backend.write(&self.writes, work).await
     }
 
     /// Executes one UPDATE or DELETE in its own transaction; returns whether it found a row.

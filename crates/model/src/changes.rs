@@ -118,6 +118,8 @@ pub struct Signal {
     pub chat: Number,
     pub user: User,
     pub kind: SignalKind,
+    /// Only the streams of the user get it, not those of the whole chat.
+    pub is_private: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

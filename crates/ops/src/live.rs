@@ -10,6 +10,7 @@ mod feed;
 mod hub;
 mod listener;
 mod membership;
+mod signals;
 #[cfg(test)]
 mod tests;
 mod window;

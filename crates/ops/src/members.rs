@@ -11,6 +11,9 @@ use std::time::Duration;
 /// How long a user's change waits for a message that is accepted but not stored yet: only then is
 /// its author known.
 const AUTHOR_WAIT: Duration = Duration::from_secs(5);
+/// In a chat with more members, only the user learns of a read position. Otherwise one message would
+/// cause as many events as the square of their number.
+const MAX_READ_AUDIENCE: u32 = 50;
 
 impl Ops {
     /// Gives a user access to a chat, which may be accepted but not stored yet.
@@ -87,22 +90,25 @@ impl Ops {
         through: Number,
     ) -> Result<()> {
         let store = &self.ports.store;
-        let raise = || store.raise_read_through(tenant, chat, user, through);
-        if let Some(through) = retry_conflicts(raise).await? {
-            self.signal(tenant, chat, user, SignalKind::Read { through });
+        let is_private = store
+            .has_more_members(tenant, chat, MAX_READ_AUDIENCE)
+            .await?;
+        if let Some(through) = store
+            .raise_read_through(tenant, chat, user, through)
+            .await?
+        {
+            let read = signal(tenant, chat, user, SignalKind::Read { through });
+            self.ports
+                .notifier
+                .notify(Signal { is_private, ..read }.into());
         }
         Ok(())
     }
 
-    /// Tells those who follow a chat at the moment what a user is doing there.
-    pub fn signal(&self, tenant: TenantId, chat: Number, user: &User, kind: SignalKind) {
-        let signal = Signal {
-            app: tenant.app(),
-            chat,
-            user: user.clone(),
-            kind,
-        };
-        self.ports.notifier.notify(signal.into());
+    /// Tells those who follow a chat at the moment that a user is typing there.
+    pub fn report_typing(&self, tenant: TenantId, chat: Number, user: &User) {
+        let typing = signal(tenant, chat, user, SignalKind::Typing);
+        self.ports.notifier.notify(typing.into());
     }
 
     /// Fails unless the caller may edit or delete this message.
@@ -121,6 +127,16 @@ impl Ops {
         let message = message.stored()?;
         let author = message.fixed.author.as_ref();
         role.check(Action::ChangeMessage { author })
+    }
+}
+
+fn signal(tenant: TenantId, chat: Number, user: &User, kind: SignalKind) -> Signal {
+    Signal {
+        app: tenant.app(),
+        chat,
+        user: user.clone(),
+        kind,
+        is_private: false,
     }
 }
 

@@ -13,6 +13,8 @@ pub trait Members: Send + Sync {
     /// Removes a user from a chat and logs that. Returns false if the user is no member.
     async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
     async fn is_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
+    /// Whether a chat has more members than `count`. Reads no more than these.
+    async fn has_more_members(&self, tenant: TenantId, chat: Number, count: u32) -> Result<bool>;
     /// The members of a chat whose names come after `after`, in the order of their names.
     async fn members(
         &self,
@@ -25,6 +27,7 @@ pub trait Members: Send + Sync {
     async fn memberships(&self, tenant: TenantId, user: &User) -> Result<HashMap<Number, u64>>;
     /// Records that a member has read a chat up to the message `through`, or up to the last stored
     /// one before it. The position never falls. Returns the new position if it has risen.
+    /// Concurrent calls share a commit.
     async fn raise_read_through(
         &self,
         tenant: TenantId,

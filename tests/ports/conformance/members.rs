@@ -256,3 +256,21 @@ pub(crate) async fn names_are_compared_as_bytes(store: Store) {
     write(&tenant, 1, Some("ada ")).await;
     assert_eq!(chats(&tenant, "ada", 0, 1).await.data[0].unread, 1);
 }
+
+pub(crate) async fn concurrent_read_positions_each_get_their_own_result(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    tenant.create_messages(1, 1..=3).await;
+    for name in ["eve", "bob", "ada"] {
+        join(&tenant, 1, name).await;
+    }
+    let positions = [("eve", 3), ("stranger", 1), ("bob", 1), ("ada", 2)];
+    let raising = positions.map(|(name, through)| mark_read(&tenant, 1, name, through));
+    assert_eq!(
+        futures::future::join_all(raising).await,
+        [Some(3), None, Some(1), Some(2)]
+    );
+    for (count, expected) in [(2, true), (3, false)] {
+        let has_more = store.members.has_more_members(tenant.id, number(1), count);
+        assert_eq!(has_more.await.expect("has_more_members"), expected);
+    }
+}

@@ -32,6 +32,7 @@ macro_rules! promises_of_the_store {
             unread_messages_are_the_live_ones_of_others_above_the_position,
             a_read_position_never_falls_and_ends_at_a_stored_message,
             names_are_compared_as_bytes,
+            concurrent_read_positions_each_get_their_own_result,
             the_chats_of_a_user_are_listed_page_by_page,
         );
         $each!(reader:

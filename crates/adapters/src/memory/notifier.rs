@@ -55,6 +55,7 @@ mod tests {
             chat: Number::MAX,
             user: User::parse(user).unwrap(),
             kind: SignalKind::Typing,
+            is_private: false,
         });
         for app in [a, b, a] {
             notifier.notify(Notification::from_iter([app]));

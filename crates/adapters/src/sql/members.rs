@@ -4,6 +4,7 @@ use super::applications::lock_application;
 use super::changes::log_changes;
 use super::decode::{ColumnReader, damaged};
 use super::member_chats::chats_of_member;
+use super::read_positions::ReadPosition;
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
@@ -31,6 +32,15 @@ impl Members for SqlStore {
         let sql = format!("SELECT chat_number FROM members WHERE {MEMBER_KEY}");
         let row = self.fetch_optional(sql, (tenant, user, chat)).await?;
         Ok(row.is_some())
+    }
+
+    async fn has_more_members(&self, tenant: TenantId, chat: Number, count: u32) -> Result<bool> {
+        let sql =
+            "SELECT chat_number FROM members WHERE app_id = ? AND chat_number = ? LIMIT 1 OFFSET ?";
+        Ok(self
+            .fetch_optional(sql, (tenant, chat, count))
+            .await?
+            .is_some())
     }
 
     async fn members(
@@ -85,13 +95,14 @@ impl Members for SqlStore {
             return Ok(None);
         };
         let through = ColumnReader::over(&row).number()?;
-        // A maximum: it does not matter in which order concurrent requests arrive.
-        let sql =
-            format!("UPDATE members SET read_through = ? WHERE {MEMBER_KEY} AND read_through < ?");
-        let has_risen = self
-            .update_one(sql, (through, tenant, user, chat, through))
-            .await?;
-        Ok(has_risen.then_some(through))
+        let position = ReadPosition {
+            chat: tenant.app().chat(chat),
+            user: user.clone(),
+            through,
+        };
+        let has_risen = self.read_positions.submit(position, 0).await;
+        let panicked = || Err(Error::internal("storing read positions panicked"));
+        Ok(has_risen.unwrap_or_else(panicked)?.then_some(through))
     }
 
     async fn chats_of_member(

@@ -1,13 +1,12 @@
 //! Reads the log of one application for all readers of this process.
 
 use super::event::{Events, read};
+use super::signals::Signals;
 use super::window::Window;
 use model::error::Result;
-use model::{AppId, EventId, Number, Signal, SignalKind, User, clock};
+use model::{AppId, EventId, Signal, clock};
 use parking_lot::Mutex;
 use ports::ChangeLog;
-use std::collections::HashMap;
-use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
@@ -24,17 +23,14 @@ const SIGNAL_INTERVALS: usize = 64;
 /// The pause after the log could not be read.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The latest signal of each kind from each user in each chat.
-type WaitingSignals = HashMap<(Number, User, Discriminant<SignalKind>), Signal>;
-
 pub(super) struct Feed {
     pub(super) app: AppId,
     window: Mutex<Window>,
     /// Whether the application is live. Readers also learn through it that the window has changed.
     is_live: watch::Sender<bool>,
-    signals: broadcast::Sender<Arc<[Signal]>>,
+    signals: broadcast::Sender<Arc<Signals>>,
     /// For the next interval.
-    waiting_signals: Mutex<WaitingSignals>,
+    waiting_signals: Mutex<Signals>,
     changed: Notify,
 }
 
@@ -103,20 +99,17 @@ impl Feed {
         if waiting.is_empty() {
             tokio::spawn(Arc::clone(self).send_signals());
         }
-        let key = (signal.chat, signal.user.clone(), discriminant(&signal.kind));
-        let kind = signal.kind;
-        let latest = waiting.entry(key).or_insert(signal);
-        latest.kind = latest.kind.max(kind);
+        waiting.add(signal);
     }
 
     async fn send_signals(self: Arc<Self>) {
         sleep(SIGNAL_INTERVAL).await;
         let waiting = std::mem::take(&mut *self.waiting_signals.lock());
         // This fails if there are no receivers.
-        let _ = self.signals.send(waiting.into_values().collect());
+        let _ = self.signals.send(Arc::new(waiting));
     }
 
-    pub(super) fn signals(&self) -> broadcast::Receiver<Arc<[Signal]>> {
+    pub(super) fn signals(&self) -> broadcast::Receiver<Arc<Signals>> {
         self.signals.subscribe()
     }
 

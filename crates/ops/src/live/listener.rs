@@ -4,6 +4,7 @@ use super::event::{Event, Events, PageSize, read_fitting};
 use super::feed::{Feed, RETRY_PAUSE};
 use super::hub::{Hub, MAX_BEHIND, TURN_TIMEOUT};
 use super::membership::{InChat, Membership};
+use super::signals::Signals;
 use model::error::Result;
 use model::{AppId, EventId, Signal};
 use std::future::pending;
@@ -23,7 +24,7 @@ pub struct Listener {
     is_live: watch::Receiver<bool>,
     last: EventId,
     /// `None`: this reader gets no signals.
-    signals: Option<broadcast::Receiver<Arc<[Signal]>>>,
+    signals: Option<broadcast::Receiver<Arc<Signals>>>,
     /// Selects the events of a user. `None`: this reader gets all.
     membership: Option<Membership>,
 }
@@ -90,12 +91,11 @@ impl Listener {
                         _ = self.is_live.changed() => continue,
                         signals = next_signals(&mut self.signals) => signals,
                     };
-                    let mut visible = Vec::new();
-                    for signal in &*signals {
-                        if self.may_see(signal).await {
-                            visible.push(signal.clone());
-                        }
-                    }
+                    let visible = match &mut self.membership {
+                        None => signals.for_application(),
+                        // A signal may be lost.
+                        Some(membership) => membership.signals(&signals).await.unwrap_or_default(),
+                    };
                     if !visible.is_empty() {
                         return Next::Signals(visible);
                     }
@@ -143,14 +143,6 @@ impl Listener {
         }
     }
 
-    async fn may_see(&mut self, signal: &Signal) -> bool {
-        match &mut self.membership {
-            None => true,
-            // A signal may be lost.
-            Some(membership) => membership.includes(signal.chat).await.unwrap_or(false),
-        }
-    }
-
     /// What this reader may see of events up to the change `last`.
     async fn select<E: InChat>(&mut self, events: Vec<E>, last: EventId) -> Result<Vec<E>> {
         match &mut self.membership {
@@ -185,7 +177,7 @@ impl Listener {
 }
 
 /// Waits forever if there are no signals.
-async fn next_signals(signals: &mut Option<broadcast::Receiver<Arc<[Signal]>>>) -> Arc<[Signal]> {
+async fn next_signals(signals: &mut Option<broadcast::Receiver<Arc<Signals>>>) -> Arc<Signals> {
     let Some(signals) = signals else {
         return pending().await;
     };

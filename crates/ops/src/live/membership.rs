@@ -3,9 +3,10 @@
 
 use super::event::Event;
 use super::hub::TURN_TIMEOUT;
+use super::signals::Signals;
 use admission::Pool;
 use model::error::Result;
-use model::{ChangedObject, LoggedChange, Number, TenantId, User};
+use model::{ChangedObject, LoggedChange, Number, Signal, TenantId, User};
 use ports::Members;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -91,10 +92,13 @@ impl Membership {
         self.chats = None;
     }
 
-    /// Whether the user is a member of this chat.
-    pub(super) async fn includes(&mut self, chat: Number) -> Result<bool> {
+    /// The signals that the user may see.
+    pub(super) async fn signals(&mut self, signals: &Signals) -> Result<Vec<Signal>> {
         self.read_chats().await?;
-        Ok(self.joined_at(chat).is_some())
+        let chats = self.chats.as_ref();
+        Ok(chats.map_or_else(Vec::new, |chats| {
+            signals.for_user(&self.user, &chats.joined_at)
+        }))
     }
 
     /// The events that the user may see. `is_behind`: there are later ones already.

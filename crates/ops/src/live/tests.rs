@@ -295,6 +295,7 @@ async fn signals_of_a_short_time_arrive_together_and_the_highest_position_counts
         kind: SignalKind::Read {
             through: number(through),
         },
+        is_private: false,
     };
     for through in [2, 9, 5] {
         fixture.notifier.notify(signal(through).into());
@@ -375,6 +376,10 @@ impl Members for OneUser {
     }
 
     async fn is_member(&self, _: TenantId, _: Number, _: &User) -> Result<bool> {
+        unreachable!("readers do not call this")
+    }
+
+    async fn has_more_members(&self, _: TenantId, _: Number, _: u32) -> Result<bool> {
         unreachable!("readers do not call this")
     }
 
