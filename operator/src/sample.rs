@@ -126,7 +126,7 @@ impl QueueMetricsError {
 pub fn queues_of(role: Role) -> &'static [&'static str] {
     const CHATS: [&str; 1] = [Queue::Chats.name()];
     const MESSAGES: [&str; 3] = [Queue::Messages.name(), SUSPECT, UNROUTED];
-    const INDEXING: [&str; 1] = [Queue::Indexing.name()];
+    const INDEXING: [&str; 2] = [Queue::Indexing.name(), Queue::BulkIndexing.name()];
     match role {
         Role::Chats => &CHATS,
         Role::Messages => &MESSAGES,

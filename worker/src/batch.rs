@@ -9,6 +9,8 @@ use tokio::time::Instant;
 pub struct BatchLimits {
     /// Maximum number of deliveries in one batch.
     pub size: usize,
+    /// A batch ends with the delivery that reaches this sum of `Command::bytes`.
+    pub bytes: usize,
     /// How long a batch waits at most for further deliveries that are expected soon. Zero: it takes
     /// only what is there.
     pub linger: Duration,
@@ -18,6 +20,28 @@ pub struct BatchLimits {
     /// committed, others can be read, planned and published for indexing. Only a full batch starts
     /// before the previous one is committed.
     pub max_concurrent: usize,
+}
+
+#[derive(Default)]
+pub struct Batch {
+    pub deliveries: Vec<Delivery>,
+    bytes: usize,
+}
+
+impl Batch {
+    fn len(&self) -> usize {
+        self.deliveries.len()
+    }
+
+    fn is_full(&self, limits: BatchLimits) -> bool {
+        self.len() >= limits.size || self.bytes >= limits.bytes
+    }
+
+    fn push(&mut self, delivery: Delivery) {
+        let envelope = delivery.envelope.as_ref();
+        self.bytes += envelope.map_or(0, |envelope| envelope.command.bytes());
+        self.deliveries.push(delivery);
+    }
 }
 
 /// Size and duration of a processed batch. The clients whose commands it contained have just been
@@ -39,11 +63,11 @@ pub async fn collect(
     deliveries: &mut dyn Deliveries,
     limits: BatchLimits,
     previous: BatchStats,
-    batch: &mut Vec<Delivery>,
+    batch: &mut Batch,
 ) {
     take_waiting(deliveries, limits, batch);
-    let expected = (batch.len() + previous.size).min(limits.size);
-    if batch.is_empty() {
+    let expected = batch.len() + previous.size;
+    if batch.deliveries.is_empty() {
         match deliveries.next().await {
             Some(first) => batch.push(first),
             None => return,
@@ -52,7 +76,7 @@ pub async fn collect(
     let deadline = Instant::now() + (previous.duration / 4).min(limits.linger);
     loop {
         take_waiting(deliveries, limits, batch);
-        if batch.len() >= expected {
+        if batch.len() >= expected || batch.is_full(limits) {
             return;
         }
         match tokio::time::timeout_at(deadline, deliveries.next()).await {
@@ -64,12 +88,8 @@ pub async fn collect(
 
 /// Fills `batch` completely, or until the deliveries have ended. Used while other batches are being
 /// processed. If the future is dropped, `batch` keeps what it already contains.
-pub async fn collect_full(
-    deliveries: &mut dyn Deliveries,
-    limits: BatchLimits,
-    batch: &mut Vec<Delivery>,
-) {
-    while batch.len() < limits.size {
+pub async fn collect_full(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mut Batch) {
+    while !batch.is_full(limits) {
         match deliveries.next().await {
             Some(delivery) => batch.push(delivery),
             None => return,
@@ -77,8 +97,8 @@ pub async fn collect_full(
     }
 }
 
-fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mut Vec<Delivery>) {
-    while batch.len() < limits.size {
+fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mut Batch) {
+    while !batch.is_full(limits) {
         match deliveries.next().now_or_never().flatten() {
             Some(delivery) => batch.push(delivery),
             None => return,
@@ -99,6 +119,7 @@ mod tests {
 
     const LIMITS: BatchLimits = BatchLimits {
         size: 10,
+        bytes: 1_000,
         linger: Duration::from_secs(60),
         pause: Duration::ZERO,
         max_concurrent: 1,
@@ -135,6 +156,8 @@ mod tests {
     fn delivery() -> Delivery {
         let command = IndexRows {
             rows: Vec::new(),
+            bytes: 10,
+            is_bulk: false,
             accepted_at: Millis::new(0),
         };
         let envelope = Envelope {
@@ -160,7 +183,7 @@ mod tests {
                 send(&later_sender);
             }
         });
-        let mut batch = Vec::new();
+        let mut batch = Batch::default();
         collect(&mut Channel(receiver), LIMITS, previous, &mut batch).await;
         batch.len()
     }
@@ -184,6 +207,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_batch_ends_with_the_delivery_that_reaches_its_bytes() {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        for _ in 0..5 {
+            assert!(sender.send(delivery()).is_ok());
+        }
+        let limits = BatchLimits {
+            bytes: 25,
+            ..LIMITS
+        };
+        let mut batch = Batch::default();
+        collect(&mut Channel(receiver), limits, previous(5), &mut batch).await;
+        assert_eq!(batch.len(), 3);
+    }
+
+    #[tokio::test]
     async fn a_single_client_never_waits() {
         let batch =
             tokio::time::timeout(Duration::from_secs(10), collected(0, 1, previous(1))).await;
@@ -194,7 +232,7 @@ mod tests {
     async fn a_concurrent_batch_is_filled_completely() {
         let (sender, receiver) = mpsc::unbounded_channel();
         let mut channel = Channel(receiver);
-        let mut batch = Vec::new();
+        let mut batch = Batch::default();
         for _ in 1..LIMITS.size {
             assert!(sender.send(delivery()).is_ok());
         }
@@ -210,7 +248,7 @@ mod tests {
         let (sender, receiver) = mpsc::unbounded_channel();
         assert!(sender.send(delivery()).is_ok());
         let mut channel = Channel(receiver);
-        let mut batch = Vec::new();
+        let mut batch = Batch::default();
         let collecting = collect(&mut channel, LIMITS, previous(5), &mut batch);
         let cancelled = tokio::time::timeout(Duration::from_millis(1), collecting).await;
         assert!(cancelled.is_err(), "it waits for four more");

@@ -4,15 +4,16 @@
 //! A delivery is acknowledged only after its effect is committed, and its entry of the journal and
 //! its index command are confirmed.
 
-use crate::batch::{self, BatchLimits, BatchStats};
+use crate::batch::{self, Batch, BatchLimits, BatchStats};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::command::{Command, DeadLetterReason, DecodeError, IndexRows, Origin, Queue};
 use model::error::Error;
 use model::{MessageKey, Millis, clock};
+use ops::index::{self, FairRate};
+use ops::journal;
 use ops::persist::{self, CommandResult};
-use ops::{index, journal};
 use ports::{Delivery, Settlement, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -44,8 +45,8 @@ pub async fn consume(
     let mut deliveries = ports.subscriber.consume(queue);
     let mut pauses = PAUSES.build();
     let mut previous = BatchStats::default();
-    let mut batch = Vec::new();
-    let storing = Storing::default();
+    let mut batch = Batch::default();
+    let (storing, rate) = (Storing::default(), FairRate::default());
     let mut in_progress = FuturesUnordered::new();
     let mut paused_until = None;
     loop {
@@ -62,8 +63,8 @@ pub async fn consume(
             biased;
             () = stop.cancelled() => break,
             () = collecting, if may_start => {
-                let batch = std::mem::take(&mut batch);
-                in_progress.push(process_batch(&ports, queue, batch, storing.begin()));
+                let batch = std::mem::take(&mut batch).deliveries;
+                in_progress.push(process_batch(&ports, queue, &rate, batch, storing.begin()));
             }
             () = storing.ended.notified() => {}
             Some(processed) = in_progress.next() => {
@@ -82,11 +83,11 @@ pub async fn consume(
     }
     loop {
         batch::collect(&mut *deliveries, limits, previous, &mut batch).await;
-        if batch.is_empty() {
+        if batch.deliveries.is_empty() {
             return;
         }
-        let batch = std::mem::take(&mut batch);
-        let processed = process_batch(&ports, queue, batch, storing.begin()).await;
+        let batch = std::mem::take(&mut batch).deliveries;
+        let processed = process_batch(&ports, queue, &rate, batch, storing.begin()).await;
         if !processed.pause(queue, &mut pauses).is_zero() {
             // A backend is unavailable, so the remaining deliveries would fail as well. They stay
             // in the queue.
@@ -155,6 +156,7 @@ impl ProcessedBatch {
 async fn process_batch(
     ports: &WorkerPorts,
     queue: Queue,
+    rate: &FairRate,
     batch: Vec<Delivery>,
     storing: StoringBatch<'_>,
 ) -> ProcessedBatch {
@@ -203,7 +205,7 @@ async fn process_batch(
         traceparent: span.traceparent(),
         ..Origin::default()
     };
-    let not_stored = store_batch(ports, queue, commands, to_store, origin, storing).await;
+    let not_stored = store_batch(ports, queue, rate, commands, to_store, origin, storing).await;
     let not_indexed = index_batch(ports, to_index).await;
     metrics::command_ages(queue, &accepted, clock::now());
     let failure = not_stored.or(not_indexed);
@@ -242,6 +244,7 @@ async fn dead_letter(
 async fn store_batch(
     ports: &WorkerPorts,
     queue: Queue,
+    rate: &FairRate,
     commands: Vec<Command>,
     batch: Vec<Settlement>,
     origin: Origin,
@@ -266,7 +269,7 @@ async fn store_batch(
             None => Ok(()),
         }
     };
-    let indexing = index::request(&*ports.publisher, rows, accepted_at, origin);
+    let indexing = index::request(&*ports.publisher, rate, rows, accepted_at, origin);
     let (journaled, requested) = tokio::join!(journaling, indexing);
     let published = journaled.and(requested);
     let mut failure = None;

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// Commands that arrive during one commit are stored together in the next.
 const STORE_BATCH: BatchLimits = BatchLimits {
     size: 500,
+    bytes: 1 << 20,
     linger: Duration::from_millis(3),
     pause: Duration::ZERO,
     max_concurrent: 1,
@@ -24,20 +25,28 @@ const STORE_BATCH: BatchLimits = BatchLimits {
 /// Most of the time of a batch is spent waiting for the broker or the database, so others can be
 /// processed meanwhile (docs/benchmarks.md).
 const REMOTE_STORE_BATCH: BatchLimits = BatchLimits {
+    bytes: 4 << 20,
     max_concurrent: 3,
     ..STORE_BATCH
 };
-/// A delivery holds up to 1,000 keys; the pause lets a steady stream of messages share index
-/// commits.
+/// The pause lets a steady stream of messages share index commits.
 const INDEX_BATCH: BatchLimits = BatchLimits {
-    size: 10,
+    size: 10_000,
+    bytes: 1 << 20,
     linger: Duration::ZERO,
     pause: Duration::from_millis(500),
     max_concurrent: 1,
 };
-/// Larger than `INDEX_BATCH`, because one bulk request to Elasticsearch can carry more rows.
+/// The index of a single process has one writer, so other messages may wait for one such batch.
+const BULK_INDEX_BATCH: BatchLimits = BatchLimits {
+    bytes: 512 << 10,
+    pause: Duration::from_millis(100),
+    ..INDEX_BATCH
+};
+/// Larger than `INDEX_BATCH`, because one request to Elasticsearch can carry more rows.
 const REMOTE_INDEX_BATCH: BatchLimits = BatchLimits {
     size: 50,
+    bytes: 4 << 20,
     linger: Duration::ZERO,
     pause: Duration::from_millis(100),
     max_concurrent: 1,
@@ -51,7 +60,7 @@ pub struct WorkerTasks {
     stop: CancellationToken,
     storing: Vec<Task>,
     background: Vec<Task>,
-    indexing: Option<Task>,
+    indexing: Vec<Task>,
 }
 
 /// Starts all tasks of a process that has the store for itself: consuming, folding, purging,
@@ -90,13 +99,17 @@ pub async fn start(
             upkeep::compare_index(ports, take_overflow.clone(), stop)
         }),
     ];
-    let indexing = spawn_consumer(ports, Queue::Indexing, INDEX_BATCH, &stop_indexing);
+    let indexing = [
+        (Queue::Indexing, INDEX_BATCH),
+        (Queue::BulkIndexing, BULK_INDEX_BATCH),
+    ]
+    .map(|(queue, limits)| spawn_consumer(ports, queue, limits, &stop_indexing));
     Ok(WorkerTasks {
         stop_indexing,
         stop,
         storing: storing.into(),
         background,
-        indexing: Some(indexing),
+        indexing: indexing.into(),
     })
 }
 
@@ -104,12 +117,13 @@ pub async fn start(
 /// Those that consume messages also check the journal.
 pub fn start_consumers(ports: &WorkerPorts, queues: &[Queue]) -> WorkerTasks {
     let (stop, stop_indexing) = (CancellationToken::new(), CancellationToken::new());
-    let storing = queues.iter().filter(|queue| **queue != Queue::Indexing);
+    let storing = queues.iter().filter(|queue| !queue.is_for_index());
     let storing = storing.map(|queue| spawn_consumer(ports, *queue, REMOTE_STORE_BATCH, &stop));
     let storing = storing.collect();
-    let indexing = queues
-        .contains(&Queue::Indexing)
-        .then(|| spawn_consumer(ports, Queue::Indexing, REMOTE_INDEX_BATCH, &stop_indexing));
+    let indexing = queues.iter().filter(|queue| queue.is_for_index());
+    let indexing =
+        indexing.map(|queue| spawn_consumer(ports, *queue, REMOTE_INDEX_BATCH, &stop_indexing));
+    let indexing = indexing.collect();
     let journal = ports.journal.clone();
     let checking = journal
         .filter(|_| queues.contains(&Queue::Messages))
@@ -164,10 +178,10 @@ impl WorkerTasks {
             result = result.and(join(task).await);
         }
         self.stop_indexing.cancel();
-        match self.indexing {
-            Some(indexing) => result.and(join(indexing).await),
-            None => result,
+        for task in self.indexing {
+            result = result.and(join(task).await);
         }
+        result
     }
 }
 

@@ -89,7 +89,7 @@ struct Inner {
     channels: Arc<Channels>,
     /// By `Queue`, in the order of `Queue::ALL`. Commands that wait at the same time are published
     /// as one message.
-    batchers: [Batcher<Vec<u8>, PublishOutcome>; 3],
+    batchers: [Batcher<Vec<u8>, PublishOutcome>; Queue::ALL.len()],
     slots: Pool,
     /// Made with the first consumer.
     consuming: OnceLock<Link>,

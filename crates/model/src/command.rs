@@ -6,7 +6,7 @@
 
 use crate::{
     AppId, ChatKey, Content, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata, Millis, Name,
-    Rev, Uid,
+    Rev, Uid, text_bytes,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -148,6 +148,10 @@ pub struct DeleteMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexRows {
     pub rows: Vec<MessageKey>,
+    /// The sum of `RowToIndex::bytes`. It limits how many commands are indexed together.
+    pub bytes: usize,
+    /// Whether the rows wait in `Queue::BulkIndexing`.
+    pub is_bulk: bool,
     /// When the oldest change of these rows was accepted.
     pub accepted_at: Millis,
 }
@@ -161,10 +165,22 @@ pub enum Queue {
     Messages,
     #[strum(serialize = "chat.indexing")]
     Indexing,
+    /// What a user or an application changes beyond a fair rate, so that it delays nobody else.
+    #[strum(serialize = "chat.indexing.bulk")]
+    BulkIndexing,
 }
 
 impl Queue {
-    pub const ALL: [Self; 3] = [Self::Chats, Self::Messages, Self::Indexing];
+    pub const ALL: [Self; 4] = [
+        Self::Chats,
+        Self::Messages,
+        Self::Indexing,
+        Self::BulkIndexing,
+    ];
+
+    pub const fn is_for_index(self) -> bool {
+        matches!(self, Self::Indexing | Self::BulkIndexing)
+    }
 
     pub const fn name(self) -> &'static str {
         Self::VARIANTS[self as usize]
@@ -187,8 +203,25 @@ impl Command {
             Self::CreateMessage(_) | Self::EditMessage(_) | Self::DeleteMessage(_) => {
                 Queue::Messages
             }
+            Self::IndexRows(command) if command.is_bulk => Queue::BulkIndexing,
             Self::IndexRows(_) => Queue::Indexing,
         }
+    }
+
+    /// About how much text a worker writes for this command.
+    pub fn bytes(&self) -> usize {
+        let (content, metadata) = match self {
+            Self::CreateChat(command) => (None, command.metadata.as_ref()),
+            Self::EditChat(command) => (None, command.metadata.iter().flatten().next()),
+            Self::CreateMessage(command) => (Some(&command.content), command.metadata.as_ref()),
+            Self::EditMessage(command) => (
+                command.content.as_ref(),
+                command.metadata.iter().flatten().next(),
+            ),
+            Self::DeleteChat(_) | Self::DeleteMessage(_) => (None, None),
+            Self::IndexRows(command) => return command.bytes,
+        };
+        text_bytes([content.map(Content::as_str), metadata.map(Metadata::as_str)])
     }
 
     /// The application that the command belongs to; `None` for index commands, which may span

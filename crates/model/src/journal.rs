@@ -147,6 +147,8 @@ mod tests {
         let chat = AppId::from_stored(1).chat(Number::MAX);
         Command::IndexRows(IndexRows {
             rows: vec![chat.message(Number::MAX); rows],
+            bytes: 0,
+            is_bulk: false,
             accepted_at: NOW,
         })
     }

@@ -9,7 +9,7 @@
 //! uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
-    AppId, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
+    AppId, Author, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
     MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
 };
 use serde::{Deserialize, Serialize};
@@ -230,11 +230,42 @@ pub struct Plan {
     /// One for each command, in order.
     pub outcomes: Vec<CommandOutcome>,
     /// Rows to index after the commit, each once.
-    pub index: Vec<MessageKey>,
+    pub index: Vec<RowToIndex>,
     /// The creates whose number is an alias, and the numbers under which they are stored.
     pub aliases: HashMap<MessageKey, Number>,
     /// The id by which the journal knows this transaction. It is written even if nothing else is.
     pub commit: Option<Uid>,
+}
+
+/// A row whose entry in the search index must be written, and whose work that is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RowToIndex {
+    pub key: MessageKey,
+    pub author: Option<Author>,
+    /// The length of the content, plus `ENTRY_BYTES`.
+    pub bytes: usize,
+}
+
+impl RowToIndex {
+    /// What an entry counts for, apart from its content.
+    pub const ENTRY_BYTES: usize = 64;
+
+    pub fn of(row: &MessageRow) -> Self {
+        Self {
+            key: row.key,
+            author: row.fixed.author.clone(),
+            bytes: Self::ENTRY_BYTES + text_bytes([row.content.as_ref().map(Content::as_str)]),
+        }
+    }
+
+    /// A row whose entry is removed.
+    pub fn removed(key: MessageKey) -> Self {
+        Self {
+            key,
+            author: None,
+            bytes: Self::ENTRY_BYTES,
+        }
+    }
 }
 
 /// Whether the condition of an edit or delete held when a worker checked it. This is stored with

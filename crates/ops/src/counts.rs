@@ -5,8 +5,8 @@
 
 use crate::index;
 use model::clock;
-use model::command::Origin;
 use model::error::Result;
+use model::rows::RowToIndex;
 use ports::retry::retry;
 use ports::{Drift, Publisher, Upkeep};
 use std::time::Instant;
@@ -56,7 +56,8 @@ pub async fn purge(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<u64
         // Publish the index command first. The indexer removes these messages, because their chat
         // is deleted. Once they are purged, `to_purge` does not return them again, so a crash in
         // between would leave them in the index.
-        index::request(publisher, messages.clone(), clock::now(), Origin::default()).await?;
+        let removed = messages.iter().copied().map(RowToIndex::removed);
+        index::request_bulk(publisher, removed.collect()).await?;
         let purged = retry(|| upkeep.purge(&messages, PURGE_ROWS, clock::now())).await?;
         total += u64::from(purged.rows);
         if message_count == 0 && purged.rows == 0 {

@@ -1,50 +1,36 @@
 //! Keeps the search index equal to the store: writes rows that changed, and compares the whole
 //! index with the store.
 //!
-//! Both may run at the same time and in any order, because index writes carry versions. `digests`
-//! reads the digests of store and index, `audit` compares without writing, and this file writes.
+//! Both may run at the same time and in any order, because index writes carry versions. `request`
+//! asks for rows to be indexed, `digests` reads the digests of store and index, `audit` compares
+//! without writing, and this file writes.
 
 mod audit;
 mod digests;
+mod request;
 
 pub use audit::{INDEXING_TIMEOUT, IndexAudit, audit};
+pub use request::{FairRate, request, request_bulk};
 
 use backon::{ExponentialBuilder, RetryableWithContext};
 use digests::DigestReader;
-use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
-use model::{ChatKey, MessageKey, Millis, Uid};
+use model::{ChatKey, MessageKey, Uid};
 use ports::retry::{PAUSES, is_temporary};
-use ports::{GlobalReader, IndexWrite, Publisher, Search};
+use ports::{GlobalReader, IndexWrite, Search};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use telemetry::metrics::{self, IndexWriteOutcome};
 
 const ROWS_PER_BATCH: u32 = 1_000;
+/// A comparison writes about this much text at once, so that new messages get their turn.
+const BYTES_PER_WRITE: usize = 1 << 20;
 /// How often a long comparison logs its progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// An overloaded index needs more time than a locked row: these pauses add up to 16 seconds.
 const INDEX_PAUSES: ExponentialBuilder = PAUSES
     .with_min_delay(Duration::from_millis(100))
     .with_max_delay(Duration::from_secs(5));
-
-/// Publishes a command to index these rows, unless there are none, and waits for its confirm.
-pub async fn request(
-    publisher: &dyn Publisher,
-    rows: Vec<MessageKey>,
-    accepted_at: Millis,
-    origin: Origin,
-) -> Result<()> {
-    if rows.is_empty() {
-        return Ok(());
-    }
-    let envelope = Envelope {
-        version: VERSION,
-        command: Command::IndexRows(IndexRows { rows, accepted_at }),
-        origin,
-    };
-    publisher.slot().await?.publish(envelope).await
-}
 
 /// Writes the current state of these rows to the index. Returns the keys of rows that should be
 /// retried.
@@ -174,7 +160,17 @@ impl Repair<'_> {
         let pending = std::mem::take(&mut self.pending);
         for keys in pending.chunks(ROWS_PER_BATCH as usize) {
             self.written += keys.len() as u64;
-            let writes = self.global_reader.index_writes(keys).await?;
+            let (mut writes, mut bytes) = (Vec::new(), 0);
+            for write in self.global_reader.index_writes(keys).await? {
+                if let IndexWrite::Put(document) = &write {
+                    bytes += document.words.len();
+                }
+                writes.push(write);
+                if bytes >= BYTES_PER_WRITE {
+                    self.write_with_retry(std::mem::take(&mut writes)).await?;
+                    bytes = 0;
+                }
+            }
             self.write_with_retry(writes).await?;
         }
         Ok(())

@@ -26,6 +26,7 @@ fn response() -> Vec<Value> {
         queue("chat.chats", 7, 2),
         queue("chat.messages", 1_000, 200),
         queue("chat.indexing", 0, 0),
+        queue("chat.indexing.bulk", 0, 0),
         queue("chat.suspect", 30, 4),
         queue("chat.dead", 3, 0),
         queue("other.application", 9, 9),

@@ -99,6 +99,7 @@ async fn list_queues(
         "chat.suspect",
         "chat.unrouted",
         "chat.indexing",
+        "chat.indexing.bulk",
         "chat.dead",
     ];
     let queues: Vec<Value> = names

@@ -77,6 +77,7 @@ pub(crate) async fn measure(
             ensure!(count == stored, "{count} of {stored} rows in {table}");
         }
         broker.purge("chat.indexing").await?;
+        broker.purge("chat.indexing.bulk").await?;
     }
     Ok(versions(&system).await)
 }

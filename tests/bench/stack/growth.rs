@@ -19,6 +19,7 @@ use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Result, ensure};
 use model::command::{Command, IndexRows};
+use model::rows::RowToIndex;
 use model::{MessageKey, clock};
 use std::time::{Duration, Instant};
 use testkit::cluster::Role;
@@ -196,6 +197,8 @@ async fn index_messages(
     let commands = keys.chunks(KEYS_PER_COMMAND).map(|rows| {
         Command::IndexRows(IndexRows {
             rows: rows.to_vec(),
+            bytes: rows.len() * RowToIndex::ENTRY_BYTES,
+            is_bulk: true,
             accepted_at: clock::now(),
         })
     });

@@ -61,6 +61,7 @@ pub(crate) async fn measure(
             results.add(&format!("drain, {name}"), "rows/s", rate);
             results.add(&format!("drain cpu, {name}"), "us", cpu_us);
             broker.purge("chat.indexing").await?;
+            broker.purge("chat.indexing.bulk").await?;
         }
         // Neither is always the first.
         systems.reverse();

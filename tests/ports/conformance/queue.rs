@@ -419,18 +419,24 @@ async fn expect_rows(deliveries: &mut dyn Deliveries, expected: &BTreeSet<Messag
 pub(crate) async fn all_rows_for_the_index_arrive(queue: QueuePorts) {
     let chat = new_chat();
     let rows: Vec<MessageKey> = (1..=2_500).map(|n| chat.message(number(n))).collect();
-    for rows in rows.chunks(700) {
-        let command = Command::IndexRows(IndexRows {
-            rows: rows.to_vec(),
-            accepted_at: clock::now(),
-        });
-        // Publishing an index command never waits until the rows are indexed.
-        publish_result(queue.publish(command).await)
-            .await
-            .expect("confirmed");
+    let (others, bulk) = rows.split_at(1_000);
+    for (rows, is_bulk) in [(bulk, true), (others, false)] {
+        for rows in rows.chunks(700) {
+            let command = Command::IndexRows(IndexRows {
+                rows: rows.to_vec(),
+                bytes: 0,
+                is_bulk,
+                accepted_at: clock::now(),
+            });
+            // Publishing an index command never waits until the rows are indexed.
+            publish_result(queue.publish(command).await)
+                .await
+                .expect("confirmed");
+        }
     }
-    let mut deliveries = queue.consume(Queue::Indexing);
-    expect_rows(&mut *deliveries, &rows.into_iter().collect()).await;
+    for (rows, from) in [(others, Queue::Indexing), (bulk, Queue::BulkIndexing)] {
+        expect_rows(&mut *queue.consume(from), &rows.iter().copied().collect()).await;
+    }
 }
 
 pub(crate) async fn nacked_or_dropped_rows_for_the_index_are_redelivered(queue: QueuePorts) {
@@ -438,6 +444,8 @@ pub(crate) async fn nacked_or_dropped_rows_for_the_index_are_redelivered(queue: 
     let rows: Vec<MessageKey> = (1..=10).map(|n| chat.message(number(n))).collect();
     let command = Command::IndexRows(IndexRows {
         rows: rows.clone(),
+        bytes: 0,
+        is_bulk: false,
         accepted_at: clock::now(),
     });
     publish_result(queue.publish(command).await)

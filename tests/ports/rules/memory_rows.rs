@@ -5,7 +5,9 @@
 
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::rows::{ChatRow, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan};
+use model::rows::{
+    ChatRow, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, RowToIndex,
+};
 use model::{Author, ChatKey, Content, MessageKey, Metadata, Name, Rev, State, Uid};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -199,7 +201,11 @@ impl Inner {
             *self.counts.entry(*counted).or_default() += *change;
         }
         let created = changed.filter(|row| row.uid.is_some());
-        assert!(created.clone().all(|row| plan.index.contains(&row.key)));
+        assert!(
+            created
+                .clone()
+                .all(|row| plan.index.contains(&RowToIndex::of(row)))
+        );
         let is_row = |key| {
             self.rows
                 .messages
@@ -207,7 +213,7 @@ impl Inner {
                 .is_some_and(|row| row.uid.is_some())
         };
         assert!(
-            plan.index.iter().all(is_row),
+            plan.index.iter().map(|row| &row.key).all(is_row),
             "only created rows are indexed"
         );
     }

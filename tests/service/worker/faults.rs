@@ -8,9 +8,10 @@ use crate::worker::system::{Chat, System, is_outcome_unknown};
 use adapters::{Embedded, database_file};
 use async_trait::async_trait;
 use futures::future::join_all;
+use model::command::IndexRows;
 use model::error::{Error, Result};
 use model::rows::{ExistingRows, Keys, Plan};
-use model::{AppId, ChatKey, IdempotencyKey, MessageKey, Name, Number, Uid};
+use model::{AppId, ChatKey, IdempotencyKey, MessageKey, Millis, Name, Number, Uid};
 use ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
 use sqlx::{AnyConnection, Connection};
 use std::sync::Arc;
@@ -260,7 +261,12 @@ async fn rows_whose_index_keys_were_dropped_are_indexed_by_a_comparison() {
     };
     // Keys of rows that do not exist. There are too many, so `dirty` drops all its keys.
     let many = (1_000..150_000).map(|n| key.message(Number::new(n).unwrap()));
-    system.embedded.dirty.add(many.collect());
+    system.embedded.dirty.add(IndexRows {
+        rows: many.collect(),
+        bytes: 0,
+        is_bulk: false,
+        accepted_at: Millis::new(0),
+    });
     assert!(system.embedded.dirty.len() < 1_000_000);
     unavailable.store(false, Ordering::Relaxed);
     chat.expect_to_find("words", &expected).await;

@@ -19,7 +19,7 @@ async fn the_time_until_a_command_is_stored_or_indexed_is_measured() {
     chat.expect_to_find("words", &[1]).await;
     system.stop().await;
     let text = metrics::render();
-    for queue in Queue::ALL.map(Queue::name) {
+    for queue in [Queue::Chats, Queue::Messages, Queue::Indexing].map(Queue::name) {
         let count = format!("chat_command_age_seconds_count{{queue=\"{queue}\"}} ");
         let count = text.lines().find_map(|line| line.strip_prefix(&count));
         assert!(

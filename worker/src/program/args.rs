@@ -60,9 +60,9 @@ impl Role {
         match self {
             Self::Chats => &[Queue::Chats],
             Self::Messages => &[Queue::Messages],
-            Self::Indexing => &[Queue::Indexing],
+            Self::Indexing => &[Queue::Indexing, Queue::BulkIndexing],
             Self::Webhooks => &[],
-            Self::All => &[Queue::Chats, Queue::Messages, Queue::Indexing],
+            Self::All => &Queue::ALL,
         }
     }
 
@@ -181,10 +181,10 @@ mod tests {
 
     #[test]
     fn a_role_selects_its_queues() {
-        let all = &[Queue::Chats, Queue::Messages, Queue::Indexing];
+        let (all, indexing) = (&Queue::ALL, &[Queue::Indexing, Queue::BulkIndexing]);
         for (arguments, queues, sends_webhooks) in [
             (&["run", "--role", "chats"][..], &[Queue::Chats][..], false),
-            (&["run", "--role", "indexing"], &[Queue::Indexing], false),
+            (&["run", "--role", "indexing"], indexing, false),
             (&["run", "--role", "webhooks"], &[], true),
             (&["run"], all, true),
         ] {

@@ -2,7 +2,7 @@
 //! committed the command, so a crash loses no confirmed command.
 //!
 //! A delivery that is given back is not redelivered: its publisher gets the error and may retry.
-//! Index commands never wait in a queue; their keys are added to a set of dirty keys (`dirty.rs`).
+//! Index commands are confirmed at once, and kept in `dirty.rs`.
 
 mod dirty;
 mod lane;
@@ -84,7 +84,7 @@ impl Shared {
         match queue {
             Queue::Chats => Some(&self.chats),
             Queue::Messages => Some(&self.messages),
-            Queue::Indexing => None,
+            Queue::Indexing | Queue::BulkIndexing => None,
         }
     }
 }
@@ -115,7 +115,7 @@ impl Slot for MemorySlot {
     async fn publish(self: Box<Self>, envelope: Envelope) -> Result<()> {
         let Some(lane) = self.shared.lane(envelope.command.queue()) else {
             if let Command::IndexRows(command) = envelope.command {
-                self.shared.dirty.add(command.rows);
+                self.shared.dirty.add(command);
             }
             return Ok(());
         };
@@ -146,8 +146,8 @@ impl Slot for MemorySlot {
 #[async_trait]
 impl Subscriber for MemoryQueue {
     fn consume(&self, queue: Queue) -> Box<dyn Deliveries> {
-        if queue == Queue::Indexing {
-            return Box::new(self.shared.dirty.deliveries());
+        if queue.is_for_index() {
+            return Box::new(self.shared.dirty.deliveries(queue == Queue::BulkIndexing));
         }
         Box::new(Consumer {
             shared: self.shared.clone(),
@@ -184,7 +184,7 @@ impl Deliveries for Consumer {
         let lane = self
             .shared
             .lane(self.queue)
-            .expect("the indexing queue has deliveries of its own");
+            .expect("the queues for the index have deliveries of their own");
         let item = match self.state {
             Consuming::Waits => Some(lane.pop().await),
             Consuming::Drains => lane.try_pop(),

@@ -63,7 +63,7 @@ fn action(
         SUSPECT if count >= SUSPECT_LIMIT => Action::DeadLetter,
         SUSPECT => Action::Process,
         UNROUTED if count < MAX_REDELIVERIES => match queue() {
-            Ok(queue @ Queue::Indexing) => Action::Return(queue.name()),
+            Ok(queue) if queue.is_for_index() => Action::Return(queue.name()),
             _ => Action::Process,
         },
         _ if count < MAX_REDELIVERIES => Action::Process,

@@ -19,11 +19,12 @@ pub(super) const COMMANDS: &str = "chat.cmd";
 pub(super) const DEAD_LETTERS: &str = "chat.dlx";
 
 /// All queues, in the order a message goes through them.
-pub(super) const QUEUES: [&str; 6] = [
+pub(super) const QUEUES: [&str; 7] = [
     UNROUTED,
     Queue::Chats.name(),
     Queue::Messages.name(),
     Queue::Indexing.name(),
+    Queue::BulkIndexing.name(),
     SUSPECT,
     DEAD,
 ];

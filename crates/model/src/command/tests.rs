@@ -106,7 +106,7 @@ fn queued() -> Vec<Vec<u8>> {
         ),
         (
             "index_rows",
-            r#""rows":[{"chat":{"app":7,"number":9},"number":3}],"accepted_at":5"#.to_owned(),
+            r#""rows":[{"chat":{"app":7,"number":9},"number":3}],"bytes":70,"is_bulk":false,"accepted_at":5"#.to_owned(),
         ),
     ];
     let envelope = |(kind, fields): (&str, String)| {

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use model::command::{Command, CreateMessage, Queue};
 use model::error::{Error, Result};
 use model::journal::{Entry, EntryKind};
-use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition};
+use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition, RowToIndex};
 use model::{AppId, MessageKey, Number, Uid, clock};
 use parking_lot::Mutex;
 use ports::{JournalPorts, Planner, Writer};
@@ -62,7 +62,7 @@ pub async fn store(
     ports: &JournalPorts,
     queue: Queue,
     commands: Vec<Command>,
-) -> (Vec<CommandResult>, Vec<MessageKey>, Vec<Entry>) {
+) -> (Vec<CommandResult>, Vec<RowToIndex>, Vec<Entry>) {
     let writer = JournalingWriter::new(writer);
     let (mut results, rows) = persist::store(&writer, queue, &commands).await;
     defer_unknown_applications(ports, &commands, &mut results).await;

@@ -4,7 +4,7 @@ use super::entries::JournalingWriter;
 use super::omissions::Omissions;
 use crate::index;
 use crate::persist::{self, CommandResult};
-use model::command::{self, Command, DeadLetterReason, DecodeError, Origin, Queue};
+use model::command::{self, Command, DeadLetterReason, DecodeError, Queue};
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
 use model::rows::Precondition;
@@ -157,7 +157,7 @@ impl<'a> Replay<'a> {
         ports
             .notifier
             .notify(commands.iter().filter_map(Command::app).collect());
-        index::request(&*ports.publisher, rows, clock::now(), Origin::default()).await?;
+        index::request_bulk(&*ports.publisher, rows).await?;
         for ((result, command), encoded) in results.into_iter().zip(commands).zip(encoded) {
             if let Some((reason, detail)) = result.dead_letter() {
                 self.dead_letters.push((encoded.to_vec(), reason, detail));

@@ -7,7 +7,7 @@ use model::command::{
 };
 use model::rows::{
     ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan,
-    Precondition,
+    Precondition, RowToIndex,
 };
 use model::{ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -374,6 +374,8 @@ impl<'a> WorkingCopy<'a> {
     // ------------------------------------------------------------------------------------ the plan
 
     fn into_plan(self, outcomes: Vec<CommandOutcome>) -> Plan {
+        let rows = self.index.iter().filter_map(|key| self.message(*key));
+        let index = rows.map(RowToIndex::of).collect();
         let Self {
             before,
             now,
@@ -381,7 +383,7 @@ impl<'a> WorkingCopy<'a> {
             messages,
             by_uid: _,
             preconditions,
-            index,
+            index: _,
         } = self;
         let preconditions = preconditions
             .into_iter()
@@ -393,7 +395,7 @@ impl<'a> WorkingCopy<'a> {
             });
         let mut plan = Plan {
             outcomes,
-            index: index.into_iter().collect(),
+            index,
             preconditions: preconditions.collect(),
             ..Plan::default()
         };

@@ -5,10 +5,10 @@
 
 use super::plan::{keys, keys_if_new, plan};
 use backon::Retryable;
+use model::clock;
 use model::command::{Command, DeadLetterReason, Queue};
 use model::error::Error;
-use model::rows::{CommandOutcome, ExistingRows, Plan};
-use model::{MessageKey, clock};
+use model::rows::{CommandOutcome, ExistingRows, Plan, RowToIndex};
 use ports::retry::{PAUSES, is_temporary};
 use ports::{Planner, Writer};
 use std::collections::VecDeque;
@@ -66,7 +66,7 @@ pub async fn store(
     writer: &dyn Writer,
     queue: Queue,
     commands: &[Command],
-) -> (Vec<CommandResult>, Vec<MessageKey>) {
+) -> (Vec<CommandResult>, Vec<RowToIndex>) {
     let mut results: Vec<Option<CommandResult>> = commands.iter().map(|_| None).collect();
     let mut index = Vec::new();
     let mut pending = VecDeque::from([Range {
@@ -141,7 +141,7 @@ async fn retry_unknown_errors(
     writer: &dyn Writer,
     commands: &[Command],
     results: &mut [CommandResult],
-) -> Vec<MessageKey> {
+) -> Vec<RowToIndex> {
     let mut index = Vec::new();
     let Some(stored) = results
         .iter()

@@ -31,11 +31,13 @@ declare_metrics!(
     );
 );
 
-/// How many rows wait for the index, and how long the oldest of them has waited.
-pub fn index_lag(dirty_keys: usize, seconds: f64) {
-    let keys = i64::try_from(dirty_keys).unwrap_or(i64::MAX);
-    DIRTY_KEYS.set(keys);
+/// How many rows wait in the queue for indexing and in that for bulk work, and how long the oldest
+/// of them has waited.
+pub fn index_lag(keys: usize, bulk_keys: usize, seconds: f64) {
+    let [keys, bulk_keys] = [keys, bulk_keys].map(|keys| i64::try_from(keys).unwrap_or(i64::MAX));
+    DIRTY_KEYS.set(keys.saturating_add(bulk_keys));
     queues::set_waiting(Queue::Indexing, keys);
+    queues::set_waiting(Queue::BulkIndexing, bulk_keys);
     LAG.set(seconds);
 }
 

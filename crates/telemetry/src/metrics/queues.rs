@@ -25,8 +25,10 @@ declare_metrics!(
 );
 
 // These are looked up once, because they change with every message.
-static WAITING: LazyLock<[IntGauge; 3]> = LazyLock::new(|| gauge_of_each_queue("waiting"));
-static IN_FLIGHT: LazyLock<[IntGauge; 3]> = LazyLock::new(|| gauge_of_each_queue("in_flight"));
+static WAITING: LazyLock<[IntGauge; Queue::ALL.len()]> =
+    LazyLock::new(|| gauge_of_each_queue("waiting"));
+static IN_FLIGHT: LazyLock<[IntGauge; Queue::ALL.len()]> =
+    LazyLock::new(|| gauge_of_each_queue("in_flight"));
 
 /// A command was added to a queue of this process.
 pub fn enqueued(queue: Queue) {
@@ -57,7 +59,7 @@ pub(super) fn set_waiting(queue: Queue, commands: i64) {
     WAITING[queue as usize].set(commands);
 }
 
-fn gauge_of_each_queue(state: &str) -> [IntGauge; 3] {
+fn gauge_of_each_queue(state: &str) -> [IntGauge; Queue::ALL.len()] {
     Queue::ALL.map(|queue| MESSAGES.with_label_values(&[queue.name(), state]))
 }
 

@@ -42,6 +42,8 @@ pub(crate) fn index_rows(n: u64) -> Envelope {
     let rows = vec![chat(1).message(Number::new(n).unwrap())];
     envelope(Command::IndexRows(IndexRows {
         rows,
+        bytes: 0,
+        is_bulk: false,
         accepted_at: Millis::new(0),
     }))
 }

@@ -37,6 +37,7 @@ async fn every_process_is_notified_of_changes_and_signals() {
             chat: Number::MAX,
             user: User::parse("ada").unwrap(),
             kind: SignalKind::Typing,
+            is_private: false,
         };
         worker.notify(signal.clone().into());
         for process in &processes {

@@ -15,10 +15,11 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 
 const EXCHANGES: [&str; 3] = ["chat.cmd", "chat.unrouted", "chat.dlx"];
-const QUEUES: [&str; 6] = [
+const QUEUES: [&str; 7] = [
     "chat.chats",
     "chat.messages",
     "chat.indexing",
+    "chat.indexing.bulk",
     "chat.suspect",
     "chat.unrouted",
     "chat.dead",

@@ -1,88 +1,79 @@
 //! The keys of rows that changed and are not indexed yet. Adding keys never blocks.
 //!
-//! The set is lost when the process ends. The comparison of store and index at the next start finds
+//! They are lost when the process ends. The comparison of store and index at the next start finds
 //! these rows.
 
 use async_trait::async_trait;
 use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
-use model::{MessageKey, clock};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use ports::{Deliveries, Delivery, Settle};
-use std::collections::HashSet;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use telemetry::metrics;
 use tokio::sync::Notify;
 
-/// The maximum number of keys (about 5 MB). With more, the set is emptied, and store and index are
-/// compared instead.
+/// The maximum number of keys in each queue. With more, that queue is emptied, and store and index
+/// are compared instead.
 const MAX_KEYS: usize = 100_000;
-/// Keys in one delivery.
-const DELIVERY_KEYS: usize = 1_000;
 
+/// Both arrays are indexed by `IndexRows::is_bulk`.
 #[derive(Default)]
 pub struct DirtyKeys {
-    waiting: Mutex<Waiting>,
-    added: Notify,
+    queues: Mutex<[Waiting; 2]>,
+    added: [Notify; 2],
     overflowed: AtomicBool,
 }
 
 #[derive(Default)]
 struct Waiting {
-    keys: HashSet<MessageKey>,
-    /// Since when the set has not been empty.
-    since: Option<Instant>,
-    /// For each unsettled delivery, since when its rows have waited.
-    delivered: Vec<Instant>,
+    /// Each with the time at which it was added first.
+    commands: VecDeque<(IndexRows, Instant)>,
+    keys: usize,
+    /// How many of the commands that wait or are unsettled were added at each time.
+    added_at: BTreeMap<Instant, usize>,
 }
 
 impl Waiting {
-    fn oldest(&self) -> Option<Instant> {
-        self.delivered.iter().copied().chain(self.since).min()
-    }
-
-    fn drop_keys(&mut self) {
-        // A new set, because iterating over one that was large once stays slow.
-        self.keys = HashSet::new();
-        self.since = None;
-    }
-
-    fn report(&self) {
-        let seconds = self
-            .oldest()
-            .map_or(0.0, |since| since.elapsed().as_secs_f64());
-        metrics::index_lag(self.keys.len(), seconds);
+    fn forget(&mut self, added_at: Instant) {
+        match self.added_at.get_mut(&added_at) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(self.added_at.remove(&added_at)),
+        }
     }
 }
 
-impl DirtyKeys {
-    pub fn add(&self, rows: Vec<MessageKey>) {
-        if !rows.is_empty() {
-            self.put(self.waiting.lock(), rows, Instant::now());
-        }
-    }
+fn oldest(queues: &[Waiting; 2]) -> Option<Instant> {
+    let first = |waiting: &Waiting| waiting.added_at.keys().next().copied();
+    queues.iter().filter_map(first).min()
+}
 
-    fn put(&self, mut waiting: MutexGuard<'_, Waiting>, rows: Vec<MessageKey>, since: Instant) {
-        waiting.keys.extend(rows);
-        waiting.since = Some(waiting.since.map_or(since, |before| before.min(since)));
-        if waiting.keys.len() > MAX_KEYS {
-            tracing::warn!(
-                keys = waiting.keys.len(),
-                "too many rows wait to be indexed; store and index are compared instead"
-            );
-            waiting.drop_keys();
-            self.overflowed.store(true, Ordering::Relaxed);
-        }
-        waiting.report();
-        drop(waiting);
-        self.added.notify_one();
+impl DirtyKeys {
+    pub fn add(&self, command: IndexRows) {
+        let (is_bulk, now) = (command.is_bulk, Instant::now());
+        self.change(is_bulk, |waiting| {
+            *waiting.added_at.entry(now).or_default() += 1;
+            waiting.keys += command.rows.len();
+            waiting.commands.push_back((command, now));
+            if waiting.keys > MAX_KEYS {
+                tracing::warn!(
+                    keys = waiting.keys,
+                    "too many rows wait to be indexed; store and index are compared instead"
+                );
+                for (_, added_at) in std::mem::take(&mut waiting.commands) {
+                    waiting.forget(added_at);
+                }
+                waiting.keys = 0;
+                self.overflowed.store(true, Ordering::Relaxed);
+            }
+        });
     }
 
     /// The number of waiting keys.
     pub fn len(&self) -> usize {
-        self.waiting.lock().keys.len()
+        self.queues.lock().iter().map(|waiting| waiting.keys).sum()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -94,45 +85,31 @@ impl DirtyKeys {
         self.overflowed.swap(false, Ordering::Relaxed)
     }
 
-    pub(super) fn deliveries(self: &Arc<Self>) -> DirtyDeliveries {
+    pub(super) fn deliveries(self: &Arc<Self>, is_bulk: bool) -> DirtyDeliveries {
         DirtyDeliveries {
             dirty: self.clone(),
+            is_bulk,
             cancelled: false,
         }
     }
 
-    /// Takes up to `DELIVERY_KEYS` keys, and returns since when they may have waited.
-    fn take(&self) -> Option<(Vec<MessageKey>, Instant)> {
-        let mut waiting = self.waiting.lock();
-        let since = waiting.since?;
-        let taken: Vec<MessageKey> = waiting.keys.iter().copied().take(DELIVERY_KEYS).collect();
-        for key in &taken {
-            waiting.keys.remove(key);
+    /// Changes one queue, updates the metrics, and wakes its consumer if something waits.
+    fn change<T>(&self, is_bulk: bool, change: impl FnOnce(&mut Waiting) -> T) -> T {
+        let queue = usize::from(is_bulk);
+        let mut queues = self.queues.lock();
+        let changed = change(&mut queues[queue]);
+        let seconds = oldest(&queues).map_or(0.0, |since| since.elapsed().as_secs_f64());
+        metrics::index_lag(queues[0].keys, queues[1].keys, seconds);
+        if !queues[queue].commands.is_empty() {
+            self.added[queue].notify_one();
         }
-        if waiting.keys.is_empty() {
-            waiting.drop_keys();
-        }
-        waiting.delivered.push(since);
-        waiting.report();
-        Some((taken, since))
-    }
-
-    /// Ends a delivery. `requeued` are the rows that must be delivered again.
-    fn settle(&self, since: Instant, requeued: Vec<MessageKey>) {
-        let mut waiting = self.waiting.lock();
-        if let Some(index) = waiting.delivered.iter().position(|one| *one == since) {
-            waiting.delivered.swap_remove(index);
-        }
-        if requeued.is_empty() {
-            waiting.report()
-        } else {
-            self.put(waiting, requeued, since)
-        }
+        changed
     }
 }
 
 pub(super) struct DirtyDeliveries {
     dirty: Arc<DirtyKeys>,
+    is_bulk: bool,
     cancelled: bool,
 }
 
@@ -140,28 +117,28 @@ pub(super) struct DirtyDeliveries {
 impl Deliveries for DirtyDeliveries {
     async fn next(&mut self) -> Option<Delivery> {
         loop {
-            if let Some((rows, since)) = self.dirty.take() {
-                let waited_ms = i64::try_from(since.elapsed().as_millis()).unwrap_or(i64::MAX);
-                let command = Command::IndexRows(IndexRows {
-                    rows: rows.clone(),
-                    accepted_at: clock::now().plus(-waited_ms),
-                });
+            let first = self.dirty.change(self.is_bulk, |waiting| {
+                let (command, added_at) = waiting.commands.pop_front()?;
+                waiting.keys -= command.rows.len();
+                Some((command, added_at))
+            });
+            if let Some((command, added_at)) = first {
                 let envelope = Envelope {
                     version: VERSION,
-                    command,
+                    command: Command::IndexRows(command.clone()),
                     origin: Origin::default(),
                 };
                 let settle = DirtyDelivery {
                     dirty: self.dirty.clone(),
-                    rows,
-                    since,
+                    command,
+                    added_at,
                 };
                 return Some(Delivery::new(Ok(envelope), 0, Box::new(settle)));
             }
             if self.cancelled {
                 return None;
             }
-            self.dirty.added.notified().await;
+            self.dirty.added[usize::from(self.is_bulk)].notified().await;
         }
     }
 
@@ -172,56 +149,92 @@ impl Deliveries for DirtyDeliveries {
 
 struct DirtyDelivery {
     dirty: Arc<DirtyKeys>,
-    rows: Vec<MessageKey>,
-    since: Instant,
+    command: IndexRows,
+    added_at: Instant,
+}
+
+impl DirtyDelivery {
+    fn end(self) {
+        self.dirty.change(self.command.is_bulk, |waiting| {
+            waiting.forget(self.added_at)
+        });
+    }
+
+    fn requeue(self) {
+        self.dirty.change(self.command.is_bulk, |waiting| {
+            waiting.keys += self.command.rows.len();
+            waiting.commands.push_back((self.command, self.added_at));
+        });
+    }
 }
 
 #[async_trait]
 impl Settle for DirtyDelivery {
     async fn ack(self: Box<Self>) {
-        self.dirty.settle(self.since, Vec::new());
+        self.end();
     }
 
     async fn nack(self: Box<Self>, _error: Error) {
-        self.dirty.settle(self.since, self.rows);
+        self.requeue();
     }
 
     async fn dead_letter(self: Box<Self>, reason: DeadLetterReason, detail: String) -> Result<()> {
         tracing::error!(reason = reason.as_str(), detail, "the index refused rows");
-        self.dirty.settle(self.since, Vec::new());
+        self.end();
         Ok(())
     }
 
     fn abandoned(self: Box<Self>) {
-        self.dirty.settle(self.since, self.rows);
+        self.requeue();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{AppId, Number};
+    use model::{AppId, Millis, Number};
 
-    fn row(number: u64) -> Vec<MessageKey> {
-        let chat = AppId::from_stored(1).chat(Number::new(1).unwrap());
-        vec![chat.message(Number::new(number).unwrap())]
+    fn command(rows: usize, is_bulk: bool) -> IndexRows {
+        let chat = AppId::from_stored(1).chat(Number::MAX);
+        IndexRows {
+            rows: vec![chat.message(Number::MAX); rows],
+            bytes: 0,
+            is_bulk,
+            accepted_at: Millis::new(0),
+        }
     }
 
     #[tokio::test]
     async fn the_lag_of_a_row_counts_from_its_change_until_it_is_indexed_even_after_retries() {
         let dirty = Arc::new(DirtyKeys::default());
-        let oldest = || dirty.waiting.lock().oldest();
-        dirty.add(row(1));
+        let oldest = || oldest(&dirty.queues.lock());
+        dirty.add(command(1, false));
         let changed = oldest();
-        let mut deliveries = dirty.deliveries();
+        let mut deliveries = dirty.deliveries(false);
         let given_back = deliveries.next().await.unwrap();
-        dirty.add(row(2));
+        dirty.add(command(1, true));
         assert_eq!(oldest(), changed);
         given_back.settlement.nack(Error::Busy(String::new())).await;
         assert_eq!(oldest(), changed);
         drop(deliveries.next().await);
         assert_eq!(oldest(), changed);
         deliveries.next().await.unwrap().settlement.ack().await;
+        dirty
+            .deliveries(true)
+            .next()
+            .await
+            .unwrap()
+            .settlement
+            .ack()
+            .await;
         assert_eq!(oldest(), None);
+    }
+
+    #[test]
+    fn too_much_bulk_work_drops_no_other_keys() {
+        let dirty = DirtyKeys::default();
+        dirty.add(command(3, false));
+        dirty.add(command(MAX_KEYS + 1, true));
+        assert_eq!((dirty.len(), dirty.take_overflow()), (3, true));
     }
 }
