@@ -9,7 +9,6 @@ mod cluster;
 pub mod elasticsearch;
 #[cfg(feature = "embedded")]
 mod embedded;
-mod http_client;
 pub mod identity;
 pub mod memory;
 #[cfg(feature = "cluster")]

@@ -4,7 +4,6 @@
 //! they are absent for a while: absent means unknown, never 0.
 
 use super::topology::QUEUES;
-use crate::http_client;
 use futures::future::select_ok;
 use model::endpoint::{Endpoint, urls_of_hosts};
 use model::error::{Error, Result};
@@ -190,7 +189,9 @@ fn missing_members(queues: Vec<QueueFigures>, nodes: usize) -> BTreeMap<String, 
 }
 
 fn client(endpoint: &Endpoint) -> reqwest::Result<reqwest::Client> {
-    let builder = http_client::builder().timeout(TIMEOUT);
+    // This fails if one is installed already, which is fine.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let builder = reqwest::Client::builder().timeout(TIMEOUT);
     match &endpoint.trust.ca_pem {
         None => builder.build(),
         Some(pem) => builder
