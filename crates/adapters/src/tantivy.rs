@@ -11,6 +11,7 @@
 //! `find` and `typos` answer queries, `compare` lists what the index contains. File access runs on
 //! blocking threads.
 
+mod cancel;
 mod compare;
 mod files;
 mod find;
@@ -18,8 +19,9 @@ mod schema;
 mod typos;
 mod write;
 
-use admission::Pool;
+use admission::{Permit, Pool};
 use async_trait::async_trait;
+use cancel::CancelOnDrop;
 use model::error::{Error, Result};
 use model::{ChatKey, MessageKey, PoolKind, Uid};
 use parking_lot::Mutex;
@@ -46,6 +48,8 @@ pub struct TantivyIndex {
 
 /// An idle writer is closed after this time, which is long enough for most merges to finish.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Shorter than others wait for their turn.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 struct Inner {
     fields: Fields,
@@ -120,6 +124,14 @@ impl TantivyIndex {
         F: FnOnce(&tantivy::Searcher, &Fields) -> tantivy::Result<T> + Send + 'static,
     {
         let permit = self.searches.acquire(SEARCH_TURN_TIMEOUT).await?;
+        self.read_with(permit, read).await
+    }
+
+    async fn read_with<T, F>(&self, permit: Permit, read: F) -> Result<T>
+    where
+        T: Send + 'static,
+        F: FnOnce(&tantivy::Searcher, &Fields) -> tantivy::Result<T> + Send + 'static,
+    {
         let inner = self.inner.clone();
         blocking(move || {
             let _permit = permit;
@@ -177,9 +189,14 @@ impl Search for TantivyIndex {
     async fn query(&self, request: &SearchRequest) -> Result<Hits> {
         let request = request.clone();
         let index = self.older().unwrap_or_else(|| self.clone());
-        index
-            .read(move |searcher, fields| find::find(searcher, fields, &request))
-            .await
+        let permit = index.searches.acquire(SEARCH_TURN_TIMEOUT).await?;
+        let guard = CancelOnDrop::default();
+        let cancelled = guard.0.clone();
+        let finding = index.read_with(permit, move |searcher, fields| {
+            find::find(searcher, fields, &request, &cancelled)
+        });
+        let found = tokio::time::timeout(SEARCH_TIMEOUT, finding).await;
+        found.unwrap_or_else(|_| Err(Error::Busy("the search took too long".to_owned())))
     }
 
     async fn version(&self, key: MessageKey, uid: Uid) -> Result<Option<u64>> {

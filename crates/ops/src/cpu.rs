@@ -7,8 +7,7 @@ use std::time::Duration;
 
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Limits how many computations run at the same time. One requester gets at most half of the
-/// cores.
+/// Limits concurrent computations to half of the cores, but at least three.
 pub(crate) struct CpuLimiter(Pool);
 
 impl Default for CpuLimiter {

@@ -8,6 +8,7 @@ use model::search::{Query, author_forms, highlight};
 use model::{Chat, ChatKey, Message, MessageKey, Millis, Number, Page, TenantId, Token};
 use ports::{Position, SearchRequest, Sort};
 use std::collections::HashMap;
+use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchInput {
@@ -86,26 +87,47 @@ impl Ops {
             .into_iter()
             .map(|message| ((message.chat, message.number), message))
             .collect();
-        let highlight_page = move || {
-            let hits = found.hits.iter().filter_map(|hit| {
-                let message = by_number.remove(&(hit.key.chat.number, hit.key.number))?;
-                let highlight = highlight(message.content.as_str(), &request.query);
-                Some(FoundMessage {
-                    message,
-                    score: hit.score,
-                    highlight,
-                })
+        let hits = found.hits.iter().filter_map(|hit| {
+            let message = by_number.remove(&(hit.key.chat.number, hit.key.number))?;
+            Some((message, hit.score))
+        });
+        Ok(SearchPage {
+            query_truncated: request.query.is_truncated(),
+            total: found.total,
+            total_capped: found.total_capped,
+            messages: self.highlight_all(hits.collect(), request.query).await?,
+            next: found.next,
+        })
+    }
+
+    /// A long message can take 50 ms. So others get their turn after a few kilobytes, and the work
+    /// ends there if its caller is gone.
+    async fn highlight_all(
+        &self,
+        hits: Vec<(Message, f32)>,
+        query: Query,
+    ) -> Result<Vec<FoundMessage>> {
+        const BYTES_PER_TURN: usize = 8 * 1024;
+        let (mut hits, mut found, query) = (hits.into_iter(), Vec::new(), Arc::new(query));
+        while hits.len() > 0 {
+            let query = Arc::clone(&query);
+            let turn = self.cpu.run(move || {
+                let mut bytes = 0;
+                while bytes < BYTES_PER_TURN
+                    && let Some((message, score)) = hits.next()
+                {
+                    bytes += message.content.as_str().len();
+                    found.push(FoundMessage {
+                        highlight: highlight(message.content.as_str(), &query),
+                        message,
+                        score,
+                    });
+                }
+                (hits, found)
             });
-            SearchPage {
-                query_truncated: request.query.is_truncated(),
-                total: found.total,
-                total_capped: found.total_capped,
-                messages: hits.collect(),
-                next: found.next,
-            }
-        };
-        // Long messages take long to highlight.
-        self.cpu.run(highlight_page).await
+            (hits, found) = turn.await?;
+        }
+        Ok(found)
     }
 
     /// Live chats of all tenants; for administrators.

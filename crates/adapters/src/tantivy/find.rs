@@ -5,6 +5,7 @@
 //! segments. The score says first how well each piece of the query matches, then how relevant the
 //! message is by BM25. It depends only on the words of the tenant or chat.
 
+use super::cancel::Cancelled;
 use super::schema::{CHAT_NUMBER, CREATED_AT, Fields, NUMBER, Vocabulary};
 use super::typos::typos;
 use model::search::{MatchKind, Piece};
@@ -38,8 +39,9 @@ pub(super) fn find(
     searcher: &Searcher,
     fields: &Fields,
     request: &SearchRequest,
+    cancelled: &Cancelled,
 ) -> tantivy::Result<Hits> {
-    let query = query(searcher, fields, request)?;
+    let query = query(searcher, fields, request, cancelled)?;
     let statistics = ScopeStatistics::new(searcher, &scope_term(fields, request))?;
     let column = |name: &str| SortByStaticFastValue::<u64>::for_field(name);
     let limit = request.limit as usize;
@@ -148,6 +150,7 @@ fn query(
     searcher: &Searcher,
     fields: &Fields,
     request: &SearchRequest,
+    cancelled: &Cancelled,
 ) -> tantivy::Result<BooleanQuery> {
     let app = request.tenant.app();
     let words = match request.chat {
@@ -156,10 +159,13 @@ fn query(
     };
     let mut clauses = vec![(Occur::Must, unscored(exact(scope_term(fields, request))))];
     for piece in request.query.pieces() {
-        clauses.extend(piece_clauses(searcher, &words, piece)?);
+        clauses.extend(piece_clauses(searcher, &words, piece, cancelled)?);
     }
     for exclusion in request.query.exclusions() {
-        clauses.push((Occur::MustNot, exclusion_query(&words, exclusion)));
+        clauses.push((
+            Occur::MustNot,
+            exclusion_query(&words, exclusion, cancelled),
+        ));
     }
     if !request.authors.is_empty() {
         let authors = request.authors.iter().map(|author| fields.author(author));
@@ -192,18 +198,24 @@ fn piece_clauses(
     searcher: &Searcher,
     words: &Vocabulary,
     piece: &Piece,
+    cancelled: &Cancelled,
 ) -> tantivy::Result<Vec<(Occur, Box<dyn Query>)>> {
     let phrases = || piece.phrases().iter();
     let relevance = phrases().map(|phrase| -> Box<dyn Query> {
-        Box::new(BoostQuery::new(phrase_query(words, phrase), BM25_BOOST))
+        Box::new(BoostQuery::new(
+            phrase_query(words, phrase, cancelled),
+            BM25_BOOST,
+        ))
     });
     let mut relevance: Vec<Box<dyn Query>> = relevance.collect();
     let mut kinds: Vec<Box<dyn Query>> = phrases()
-        .map(|phrase| scored(phrase_query(words, phrase), MatchKind::Exact))
+        .map(|phrase| scored(phrase_query(words, phrase, cancelled), MatchKind::Exact))
         .collect();
     if piece.is_prefix() {
-        kinds
-            .extend(phrases().map(|phrase| scored(prefix_query(words, phrase), MatchKind::Prefix)));
+        kinds.extend(
+            phrases()
+                .map(|phrase| scored(prefix_query(words, phrase, cancelled), MatchKind::Prefix)),
+        );
     }
     let typos = typos(searcher, words, piece)?;
     if !typos.is_empty() {
@@ -221,7 +233,7 @@ fn piece_clauses(
 }
 
 /// Like `phrase_query`, but the last token also matches words that start with it.
-fn prefix_query(words: &Vocabulary, tokens: &[String]) -> Box<dyn Query> {
+fn prefix_query(words: &Vocabulary, tokens: &[String], cancelled: &Cancelled) -> Box<dyn Query> {
     if let [token] = tokens {
         let start = Bound::Included(words.term(token));
         let end = Bound::Excluded(words.term(&end_of_prefix(token)));
@@ -230,7 +242,7 @@ fn prefix_query(words: &Vocabulary, tokens: &[String]) -> Box<dyn Query> {
     let terms = tokens.iter().map(|token| words.term(token)).collect();
     let mut query = PhrasePrefixQuery::new(terms);
     query.set_max_expansions(MAX_PHRASE_PREFIXES);
-    Box::new(query)
+    cancelled.ends(query)
 }
 
 /// An upper bound for all words that start with `prefix`: no word contains U+10FFFF.
@@ -239,18 +251,20 @@ fn end_of_prefix(prefix: &str) -> String {
 }
 
 /// Matches these tokens next to each other, in this order.
-fn phrase_query(words: &Vocabulary, tokens: &[String]) -> Box<dyn Query> {
+fn phrase_query(words: &Vocabulary, tokens: &[String], cancelled: &Cancelled) -> Box<dyn Query> {
     let mut terms: Vec<Term> = tokens.iter().map(|token| words.term(token)).collect();
     match terms.len() {
         1 => Box::new(exact(terms.remove(0))),
-        _ => Box::new(PhraseQuery::new(terms)),
+        _ => cancelled.ends(PhraseQuery::new(terms)),
     }
 }
 
 /// Matches messages that contain this piece, but not those that contain it with its dash.
-fn exclusion_query(words: &Vocabulary, piece: &Piece) -> Box<dyn Query> {
+fn exclusion_query(words: &Vocabulary, piece: &Piece, cancelled: &Cancelled) -> Box<dyn Query> {
     let phrases = piece.phrases().iter();
-    let phrases = phrases.map(|phrase| phrase_query(words, phrase)).collect();
+    let phrases = phrases
+        .map(|phrase| phrase_query(words, phrase, cancelled))
+        .collect();
     let query: Box<dyn Query> = Box::new(BooleanQuery::new(vec![
         (Occur::Must, Box::new(BooleanQuery::union(phrases))),
         (Occur::MustNot, Box::new(exact(words.term(&piece.dashed())))),
@@ -339,6 +353,22 @@ pub(super) mod tests {
             sort: Sort::Relevance,
             offset: 0,
             limit: 100,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_cancelled_search_examines_no_more_phrases() {
+        let dir = tempfile::tempdir().unwrap();
+        let index = TantivyIndex::open(dir.path()).unwrap();
+        index.write(&[message(1, 1, "a b c")]).await.unwrap();
+        let (searcher, fields) = (index.inner.reader.searcher(), &index.inner.fields);
+        for query in ["a.b", "\"a b\""].map(|query| request(1, None, query)) {
+            let guard = super::super::CancelOnDrop::default();
+            let cancelled = guard.0.clone();
+            let total = || find(&searcher, fields, &query, &cancelled).unwrap().total;
+            assert_eq!(total(), 1);
+            drop(guard);
+            assert_eq!(total(), 0);
         }
     }
 

@@ -57,6 +57,8 @@ impl MatchKind {
 impl Query {
     const MAX_PIECES: usize = 16;
     const MAX_TOKENS_PER_PIECE: usize = 64;
+    /// Elasticsearch takes nearly a millisecond for each letter of a word that may have typos.
+    const MAX_LETTERS_WITH_TYPOS: usize = 100;
 
     /// What exceeds the limits is left out. `None` if the text contains no token, and so finds
     /// nothing.
@@ -73,12 +75,19 @@ impl Query {
         let count = chunks.len();
         let mut is_truncated = count > Self::MAX_PIECES;
         let (mut pieces, mut exclusions) = (Vec::new(), Vec::new());
+        let mut letters = 0;
         for (index, (chunk, mut forms)) in chunks.into_iter().take(Self::MAX_PIECES).enumerate() {
             for (_, tokens) in &mut forms {
                 is_truncated |= tokens.len() > Self::MAX_TOKENS_PER_PIECE;
                 tokens.truncate(Self::MAX_TOKENS_PER_PIECE);
             }
-            let piece = Piece::new(&forms, chunk.quote, index + 1 == count);
+            let mut piece = Piece::new(&forms, chunk.quote, index + 1 == count);
+            letters += piece
+                .typos()
+                .map(|(token, _)| token.chars().count())
+                .max()
+                .unwrap_or(0);
+            piece.may_have_typos &= letters <= Self::MAX_LETTERS_WITH_TYPOS;
             if chunk.is_excluded {
                 exclusions.push(piece)
             } else {
@@ -317,6 +326,12 @@ mod tests {
     fn match_text(query: &str, text: &str) -> Option<MatchKind> {
         let words = words(text);
         Query::parse(query)?.match_tokens(&words.split(' ').collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn only_the_first_hundred_letters_may_have_typos() {
+        let query = Query::parse(&"abcdefghijklmnopqrst ".repeat(16)).unwrap();
+        assert_eq!(query.pieces().iter().flat_map(Piece::typos).count(), 5);
     }
 
     /// Pieces as phrases joined by `|`, with `*` after a prefix; exclusions with a dash.
