@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// Commands that arrive during one commit are stored together in the next.
 const STORE_BATCH: BatchLimits = BatchLimits {
     size: 500,
-    bytes: 1 << 20,
+    bytes: 128 << 10,
     linger: Duration::from_millis(3),
     pause: Duration::ZERO,
     max_concurrent: 1,
@@ -29,7 +29,8 @@ const REMOTE_STORE_BATCH: BatchLimits = BatchLimits {
     max_concurrent: 3,
     ..STORE_BATCH
 };
-/// The pause lets a steady stream of messages share index commits.
+/// The pause lets a steady stream of messages share index commits. The index of a single process
+/// has one writer, so other messages may wait for one batch of bulk work.
 const INDEX_BATCH: BatchLimits = BatchLimits {
     size: 10_000,
     bytes: 1 << 20,
@@ -37,13 +38,7 @@ const INDEX_BATCH: BatchLimits = BatchLimits {
     pause: Duration::from_millis(500),
     max_concurrent: 1,
 };
-/// The index of a single process has one writer, so other messages may wait for one such batch.
-const BULK_INDEX_BATCH: BatchLimits = BatchLimits {
-    bytes: 512 << 10,
-    pause: Duration::from_millis(100),
-    ..INDEX_BATCH
-};
-/// Larger than `INDEX_BATCH`, because one request to Elasticsearch can carry more rows.
+/// More bytes than `INDEX_BATCH`, because one request to Elasticsearch can carry more rows.
 const REMOTE_INDEX_BATCH: BatchLimits = BatchLimits {
     size: 50,
     bytes: 4 << 20,
@@ -99,11 +94,8 @@ pub async fn start(
             upkeep::compare_index(ports, take_overflow.clone(), stop)
         }),
     ];
-    let indexing = [
-        (Queue::Indexing, INDEX_BATCH),
-        (Queue::BulkIndexing, BULK_INDEX_BATCH),
-    ]
-    .map(|(queue, limits)| spawn_consumer(ports, queue, limits, &stop_indexing));
+    let indexing = [Queue::Indexing, Queue::BulkIndexing]
+        .map(|queue| spawn_consumer(ports, queue, INDEX_BATCH, &stop_indexing));
     Ok(WorkerTasks {
         stop_indexing,
         stop,

@@ -1,5 +1,5 @@
 //! Asks for rows to be indexed. What an author or an application changes beyond a fair rate goes to
-//! the queue for bulk work, where it waits behind itself and not before everybody else.
+//! the queue for bulk work, so that it does not delay other rows.
 
 use futures::future::try_join_all;
 use model::command::{Command, Envelope, IndexRows, Origin, VERSION};
@@ -21,10 +21,10 @@ const COMMAND_BYTES: usize = 128 << 10;
 
 /// Counts what one worker has asked to index in the current second.
 #[derive(Default)]
-pub struct FairRate(Mutex<Window>);
+pub struct FairRate(Mutex<ThisSecond>);
 
 #[derive(Default)]
-struct Window {
+struct ThisSecond {
     start: Option<Instant>,
     applications: HashMap<AppId, usize>,
     authors: HashMap<(AppId, Author), usize>,
@@ -35,16 +35,16 @@ impl FairRate {
     fn split(&self, rows: Vec<RowToIndex>, now: Instant) -> (Vec<RowToIndex>, Vec<RowToIndex>) {
         let mut window = self.0.lock();
         if window.start.is_none_or(|start| now >= start + WINDOW) {
-            *window = Window {
+            *window = ThisSecond {
                 start: Some(now),
-                ..Window::default()
+                ..ThisSecond::default()
             };
         }
         rows.into_iter().partition(|row| window.admit(row))
     }
 }
 
-impl Window {
+impl ThisSecond {
     /// What is not admitted does not count, so one author cannot use up the application's rate.
     fn admit(&mut self, row: &RowToIndex) -> bool {
         let app = row.key.chat.app;

@@ -3,12 +3,13 @@
 //! They are lost when the process ends. The comparison of store and index at the next start finds
 //! these rows.
 
+use admission::{FairQueue, Requester};
 use async_trait::async_trait;
 use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, VERSION};
 use model::error::{Error, Result};
 use parking_lot::Mutex;
 use ports::{Deliveries, Delivery, Settle};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -29,14 +30,21 @@ pub struct DirtyKeys {
 
 #[derive(Default)]
 struct Waiting {
-    /// Each with the time at which it was added first.
-    commands: VecDeque<(IndexRows, Instant)>,
+    /// Each has rows of one application, and the time at which it was added first.
+    commands: FairQueue<(IndexRows, Instant)>,
     keys: usize,
     /// How many of the commands that wait or are unsettled were added at each time.
     added_at: BTreeMap<Instant, usize>,
 }
 
 impl Waiting {
+    /// `command` has at least one row.
+    fn push(&mut self, command: IndexRows, added_at: Instant) {
+        let requester = Requester::of(command.rows[0].chat.app, None);
+        self.keys += command.rows.len();
+        self.commands.push(requester, (command, added_at));
+    }
+
     fn forget(&mut self, added_at: Instant) {
         match self.added_at.get_mut(&added_at) {
             Some(count) if *count > 1 => *count -= 1,
@@ -54,15 +62,21 @@ impl DirtyKeys {
     pub fn add(&self, command: IndexRows) {
         let (is_bulk, now) = (command.is_bulk, Instant::now());
         self.change(is_bulk, |waiting| {
-            *waiting.added_at.entry(now).or_default() += 1;
-            waiting.keys += command.rows.len();
-            waiting.commands.push_back((command, now));
+            for rows in command.rows.chunk_by(|a, b| a.chat.app == b.chat.app) {
+                *waiting.added_at.entry(now).or_default() += 1;
+                let part = IndexRows {
+                    rows: rows.to_vec(),
+                    bytes: command.bytes * rows.len() / command.rows.len(),
+                    ..command
+                };
+                waiting.push(part, now);
+            }
             if waiting.keys > MAX_KEYS {
                 tracing::warn!(
                     keys = waiting.keys,
                     "too many rows wait to be indexed; store and index are compared instead"
                 );
-                for (_, added_at) in std::mem::take(&mut waiting.commands) {
+                while let Some((_, added_at)) = waiting.commands.pop() {
                     waiting.forget(added_at);
                 }
                 waiting.keys = 0;
@@ -100,7 +114,7 @@ impl DirtyKeys {
         let changed = change(&mut queues[queue]);
         let seconds = oldest(&queues).map_or(0.0, |since| since.elapsed().as_secs_f64());
         metrics::index_lag(queues[0].keys, queues[1].keys, seconds);
-        if !queues[queue].commands.is_empty() {
+        if queues[queue].keys > 0 {
             self.added[queue].notify_one();
         }
         changed
@@ -118,7 +132,7 @@ impl Deliveries for DirtyDeliveries {
     async fn next(&mut self) -> Option<Delivery> {
         loop {
             let first = self.dirty.change(self.is_bulk, |waiting| {
-                let (command, added_at) = waiting.commands.pop_front()?;
+                let (command, added_at) = waiting.commands.pop()?;
                 waiting.keys -= command.rows.len();
                 Some((command, added_at))
             });
@@ -162,8 +176,7 @@ impl DirtyDelivery {
 
     fn requeue(self) {
         self.dirty.change(self.command.is_bulk, |waiting| {
-            waiting.keys += self.command.rows.len();
-            waiting.commands.push_back((self.command, self.added_at));
+            waiting.push(self.command, self.added_at);
         });
     }
 }
@@ -228,6 +241,25 @@ mod tests {
             .ack()
             .await;
         assert_eq!(oldest(), None);
+    }
+
+    #[test]
+    fn applications_take_turns() {
+        let dirty = DirtyKeys::default();
+        let mut mixed = command(2, true);
+        mixed.rows[1].chat.app = AppId::from_stored(2);
+        for command in [command(1, true), command(1, true), mixed] {
+            dirty.add(command);
+        }
+        let next = || {
+            Some(
+                dirty.queues.lock()[1].commands.pop()?.0.rows[0]
+                    .chat
+                    .app
+                    .get(),
+            )
+        };
+        assert_eq!(std::iter::from_fn(next).collect::<Vec<_>>(), [1, 2, 1, 1]);
     }
 
     #[test]
