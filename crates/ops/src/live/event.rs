@@ -149,8 +149,8 @@ pub(super) async fn read(
     Ok(events.map(|events| (Events { events, last }, written)))
 }
 
-/// As many events of these changes as fit, which cover the log up to `last`. It reads the objects in
-/// growing steps, because one of them can fill the page. `None` as for `read_objects`.
+/// As many events of these changes as fit, which cover the log up to `last`. It reads the objects
+/// in growing steps, because one of them can fill the page. `None` as for `read_objects`.
 pub(super) async fn read_fitting(
     log: &dyn ChangeLog,
     app: AppId,

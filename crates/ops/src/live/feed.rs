@@ -134,7 +134,11 @@ impl Feed {
         self.window.lock().after(id)
     }
 
-    pub(super) fn drop_old_events(&self) {
-        self.window.lock().trim(Instant::now());
+    pub(super) fn drop_old_events(&self, max_bytes: usize) {
+        self.window.lock().trim(Instant::now(), max_bytes);
+    }
+
+    pub(super) fn has_events(&self) -> bool {
+        !self.window.lock().is_empty()
     }
 }

@@ -19,6 +19,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a feed without readers is kept for those that reconnect, and for the next request of a
 /// reader that polls.
 const KEEP_FEED: Duration = Duration::from_secs(30);
+/// The applications that have recent events share this memory equally. A reader whose next event
+/// was dropped reads the log.
+const EVENT_BYTES: usize = 64 * 1024 * 1024;
 /// How many readers may read the log or their memberships by themselves at the same time. They must
 /// not delay other requests, although all of them come back at once after a restart.
 const CATCHING_UP: usize = 8;
@@ -106,8 +109,10 @@ impl Hub {
     fn open_feeds(&self) -> Vec<Arc<Feed>> {
         let now = Instant::now();
         let mut feeds = self.feeds.lock();
+        let active = feeds.values().filter(|open| open.feed.has_events());
+        let share = EVENT_BYTES / active.count().max(1);
         feeds.retain(|_, open| {
-            open.feed.drop_old_events();
+            open.feed.drop_old_events(share);
             if open.feed.has_readers() {
                 open.last_used = now;
             }

@@ -5,6 +5,7 @@ use super::feed::{Feed, RETRY_PAUSE};
 use super::hub::{Hub, MAX_BEHIND, TURN_TIMEOUT};
 use super::membership::{InChat, Membership};
 use super::signals::Signals;
+use admission::Permit;
 use model::error::Result;
 use model::{AppId, EventId, Signal};
 use std::future::pending;
@@ -119,7 +120,7 @@ impl Listener {
             let shared = shared.filter(|events| !reads_log || events.last != self.last);
             let events = match shared {
                 Some(Events { events, last }) => {
-                    let events = self.select(events, last).await?;
+                    let events = self.select(events, last, None).await?;
                     Some(Events { events, last })
                 }
                 None => self.read_log().await?,
@@ -144,10 +145,19 @@ impl Listener {
     }
 
     /// What this reader may see of events up to the change `last`.
-    async fn select<E: InChat>(&mut self, events: Vec<E>, last: EventId) -> Result<Vec<E>> {
+    async fn select<E: InChat>(
+        &mut self,
+        events: Vec<E>,
+        last: EventId,
+        permit: Option<&Permit>,
+    ) -> Result<Vec<E>> {
         match &mut self.membership {
             None => Ok(events),
-            Some(membership) => membership.select(events, last != self.feed.end()).await,
+            Some(membership) => {
+                membership
+                    .select(events, last != self.feed.end(), permit)
+                    .await
+            }
         }
     }
 
@@ -167,11 +177,8 @@ impl Listener {
             return Ok(None);
         };
         let last = logged.last().map_or(self.last, |logged| logged.id);
-        // Selecting may need a permit, too.
-        drop(permit);
         // Before their objects are read, which costs more.
-        let logged = self.select(logged, last).await?;
-        let _permit = hub.catching_up.acquire(TURN_TIMEOUT).await?;
+        let logged = self.select(logged, last, Some(&permit)).await?;
         read_fitting(&*hub.log, app, logged, last, PageSize::OF_READER).await
     }
 }

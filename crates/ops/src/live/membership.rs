@@ -4,7 +4,7 @@
 use super::event::Event;
 use super::hub::TURN_TIMEOUT;
 use super::signals::Signals;
-use admission::Pool;
+use admission::{Permit, Pool};
 use model::error::Result;
 use model::{ChangedObject, LoggedChange, Number, Signal, TenantId, User};
 use ports::Members;
@@ -94,18 +94,20 @@ impl Membership {
 
     /// The signals that the user may see.
     pub(super) async fn signals(&mut self, signals: &Signals) -> Result<Vec<Signal>> {
-        self.read_chats().await?;
+        self.read_chats(None).await?;
         let chats = self.chats.as_ref();
         Ok(chats.map_or_else(Vec::new, |chats| {
             signals.for_user(&self.user, &chats.joined_at)
         }))
     }
 
-    /// The events that the user may see. `is_behind`: there are later ones already.
+    /// The events that the user may see. `is_behind`: there are later ones already. `permit`: that
+    /// of the caller, which would otherwise wait for a second one while it keeps the events.
     pub(super) async fn select<E: InChat>(
         &mut self,
         mut events: Vec<E>,
         is_behind: bool,
+        permit: Option<&Permit>,
     ) -> Result<Vec<E>> {
         if events.is_empty() {
             return Ok(events);
@@ -116,7 +118,7 @@ impl Membership {
             self.forget();
         }
         // These events are in the log, so what is read now includes them.
-        self.read_chats().await?;
+        self.read_chats(permit).await?;
         events.retain(|event| {
             let joined_at = self.joined_at(event.chat());
             let is_member = joined_at.is_some_and(|joined_at| event.position() > joined_at);
@@ -125,9 +127,12 @@ impl Membership {
         Ok(events)
     }
 
-    async fn read_chats(&mut self) -> Result<()> {
+    async fn read_chats(&mut self, permit: Option<&Permit>) -> Result<()> {
         if self.chats.is_none() {
-            let _permit = self.reading.acquire(TURN_TIMEOUT).await?;
+            let _permit = match permit {
+                Some(_) => None,
+                None => Some(self.reading.acquire(TURN_TIMEOUT).await?),
+            };
             let read_at = Instant::now();
             let joined_at = self.members.memberships(self.tenant, &self.user).await?;
             self.chats = Some(Chats { joined_at, read_at });

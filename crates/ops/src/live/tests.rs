@@ -578,7 +578,11 @@ async fn the_window_and_each_answer_are_limited() {
     );
     let answer = window.after(id(1_900, 1)).unwrap();
     assert_eq!((answer.events.len(), answer.last), (3, id(1_903, 1)));
-    window.trim(now + Duration::from_secs(31));
-    assert!(window.after(id(1_900, 1)).is_none());
+    assert!(window.after(id(1_990, 1)).is_some());
+    window.trim(now, 50_000);
+    assert!(window.after(id(1_990, 1)).is_none());
+    assert!(window.after(id(1_999, 1)).is_some());
+    window.trim(now + Duration::from_secs(31), usize::MAX);
+    assert!(window.after(id(1_999, 1)).is_none());
     assert!(window.after(id(2_000, 1)).unwrap().events.is_empty());
 }

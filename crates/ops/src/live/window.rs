@@ -61,14 +61,18 @@ impl Window {
             self.events.push_back((now, event));
         }
         self.end = last;
-        self.trim(now);
+        self.trim(now, MAX_BYTES);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.events.is_empty()
     }
 
     /// Drops events until every limit is kept.
-    pub(super) fn trim(&mut self, now: Instant) {
+    pub(super) fn trim(&mut self, now: Instant, max_bytes: usize) {
         while let Some((read_at, event)) = self.events.front() {
             let is_old = now.duration_since(*read_at) > MAX_AGE;
-            if !is_old && self.events.len() <= MAX_EVENTS && self.bytes <= MAX_BYTES {
+            if !is_old && self.events.len() <= MAX_EVENTS && self.bytes <= max_bytes {
                 return;
             }
             self.start = event.id;
