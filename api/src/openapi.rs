@@ -24,7 +24,7 @@ const METHODS: [&str; 5] = ["get", "put", "post", "delete", "patch"];
             Every error is `application/problem+json` (RFC 9457). \
             If the server runs without keys (on loopback only), no credentials are needed.",
     ),
-    servers((url = "/", description = "The server of this document.")),
+    servers((url = "/")),
     components(schemas(Problem, ChatMember, DeletedChat, DeletedMessage, ReadPosition)),
     tags(
         (name = "applications", description = "Applications. None can access the data of another."),

@@ -7,15 +7,15 @@ use crate::routes::{self, Route};
 use crate::settings::ApiSettings;
 use crate::state::ApiState;
 use crate::{aliases, cors, middleware, openapi, page, paths};
+use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{from_fn_with_state, map_response};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
-use axum::{Json, Router};
 use http::{HeaderValue, StatusCode, header};
 use ops::Ops;
 use ports::Limiter;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::{Arc, LazyLock};
 use tower::Layer;
 use tower::util::MapRequestLayer;
@@ -83,14 +83,22 @@ pub fn router(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Rou
 
 /// Shows the OpenAPI document. Behind a prefix, programs and Swagger UI learn from it where the API
 /// is.
-async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> Json<Value> {
-    static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi::document);
-    let mut shown = DOCUMENT.clone();
+async fn show_document(State(api): State<Arc<ApiState>>, request: Request) -> impl IntoResponse {
+    /// The JSON without `servers` and without its last brace. Serializing it takes milliseconds,
+    /// and needs no credential.
+    static BEGINNING: LazyLock<String> = LazyLock::new(|| {
+        let mut document = openapi::document();
+        document
+            .as_object_mut()
+            .map(|fields| fields.remove("servers"));
+        let mut text = document.to_string();
+        text.pop();
+        text
+    });
     let prefix = paths::removed_prefix(&request, api.settings.trusted_proxies);
-    if !prefix.is_empty() {
-        shown["servers"] = json!([{ "url": prefix }]);
-    }
-    Json(shown)
+    let servers = json!([{ "url": if prefix.is_empty() { "/" } else { &prefix } }]);
+    let document = format!("{},\"servers\":{servers}}}", *BEGINNING);
+    ([(header::CONTENT_TYPE, "application/json")], document)
 }
 
 /// Makes the redirect from `/docs` to `/docs/` relative, so that it is also right behind a prefix

@@ -315,7 +315,7 @@ async fn a_response_lists_at_most_20_invalid_fields_with_shortened_names() {
         .await
         .expect_problem(400, "invalid-request");
     assert!(refused.text.len() < 1_000, "{refused:?}");
-    let many: serde_json::Map<_, _> = (0..1_000)
+    let many: serde_json::Map<_, _> = (0..100)
         .map(|number| (format!("f{number}"), json!(1)))
         .collect();
     let not_utf8 = format!("/applications?{}", "%FF&".repeat(1_000));

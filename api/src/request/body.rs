@@ -2,7 +2,7 @@
 //! `fields` reads their fields.
 
 use super::fields::{self, Fields, RequestBody, json_type};
-use super::form::{self, Pair};
+use super::form::{self, MAX_FIELDS, Pair};
 use super::media_type::{MediaType, has_content_encoding, has_other_charset_than_utf8};
 use crate::context::RequestContext;
 use crate::description::{BodyDescription, Describe, RouteDescription};
@@ -16,7 +16,7 @@ use http::request::Parts;
 use http::{HeaderMap, Method, header};
 use http_body_util::BodyExt;
 use process::BODY_TIMEOUT;
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -96,7 +96,7 @@ async fn receive(parts: &Parts, body: Body, api: &ApiState) -> Result<Vec<u8>, H
         return Err(HttpProblem::new(ProblemType::BodyTimeout, detail));
     };
     if started.elapsed() > SLOW_BODY {
-        context.check_access(api).await?;
+        context.check_access(api, Duration::ZERO).await?;
     }
     received
 }
@@ -142,7 +142,8 @@ async fn parse<T: RequestBody>(headers: &HeaderMap, body: Vec<u8>) -> Result<T, 
     }
     match MediaType::of(headers) {
         MediaType::UrlEncoded if T::CAN_BE_FORM && !looks_like_json(&body) => {
-            let pairs: Result<_, _> = form::url_encoded(text_of(&body)?).collect();
+            let pairs = form::url_encoded(text_of(&body)?).take(MAX_FIELDS + 1);
+            let pairs: Result<_, _> = pairs.collect();
             parse_form(pairs.map_err(|error| HttpProblem::invalid(vec![error]))?)
         }
         MediaType::Multipart if T::CAN_BE_FORM => parse_form(form::multipart(headers, body).await?),
@@ -230,6 +231,11 @@ fn by_name<V>(
 ) -> Result<BTreeMap<String, V>, HttpProblem> {
     let mut values = BTreeMap::new();
     for (name, value) in pairs {
+        if values.len() == MAX_FIELDS {
+            let problem = format!("has more than {MAX_FIELDS} fields");
+            let fix = "send only the fields of this route";
+            return Err(HttpProblem::invalid_field(WHOLE_BODY, problem, fix));
+        }
         if values.contains_key(&name) {
             let problem = "is given more than once";
             return Err(HttpProblem::invalid_field(&name, problem, "send it once"));
@@ -260,9 +266,12 @@ impl<'de> Visitor<'de> for PairsVisitor {
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Self::Value, M::Error> {
         let mut pairs = Vec::new();
-        while let Some(pair) = map.next_entry()? {
+        while pairs.len() <= MAX_FIELDS
+            && let Some(pair) = map.next_entry()?
+        {
             pairs.push(pair);
         }
+        while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         Ok(Pairs(pairs))
     }
 }
@@ -368,6 +377,29 @@ mod tests {
         let shown = format!("{:?}", parse_json::<NewMessage>(json).unwrap_err());
         for field in ["author", "metadata", "content", "colour"] {
             assert!(shown.contains(&format!("field: \"{field}\"")), "{shown}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_body_with_very_many_fields_is_refused_as_a_whole() {
+        let fields = |field: fn(u32) -> String| (0..5_000).map(field).collect::<String>();
+        let part = |n| format!("--b\r\ncontent-disposition: form-data; name=f{n}\r\n\r\n\r\n");
+        for (media, body) in [
+            (
+                "application/json",
+                format!("{{{}\"a\":1}}", fields(|n| format!("\"f{n}\":1,"))),
+            ),
+            (
+                "application/x-www-form-urlencoded",
+                fields(|n| format!("f{n}=&")),
+            ),
+            ("multipart/form-data; boundary=b", fields(part) + "--b--"),
+        ] {
+            let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, media.parse().unwrap())]);
+            let problem = parse::<NewMessage>(&headers, body.into())
+                .await
+                .unwrap_err();
+            assert!(format!("{problem:?}").contains("more than 100"), "{media}");
         }
     }
 

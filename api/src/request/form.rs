@@ -9,6 +9,9 @@ use percent_encoding::percent_decode_str;
 use std::convert::Infallible;
 use wire::{FieldError, ProblemType};
 
+/// Far more than any body has. A parser stops after one more, because each takes time.
+pub(crate) const MAX_FIELDS: usize = 100;
+
 /// The name and the text of a field.
 pub(crate) type Pair = (String, String);
 
@@ -54,7 +57,9 @@ pub(crate) async fn multipart(
     let chunks = futures::stream::iter([Ok::<_, Infallible>(form)]);
     let mut parts = Multipart::new(chunks, boundary);
     let mut pairs = Vec::new();
-    while let Some(part) = parts.next_field().await.map_err(incomplete)? {
+    while pairs.len() <= MAX_FIELDS
+        && let Some(part) = parts.next_field().await.map_err(incomplete)?
+    {
         let name = part
             .name()
             .ok_or_else(|| malformed("has a part without a name"))?

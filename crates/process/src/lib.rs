@@ -16,4 +16,4 @@ pub use open_files::fit_to_open_files;
 pub use run::{
     bind, block_on, block_on_one_thread, print, run, start_logging, start_traces, warn_of_plaintext,
 };
-pub use serve::{BODY_TIMEOUT, Connection, ServeLimits, StreamInProgress, serve};
+pub use serve::{BODY_TIMEOUT, Connection, MAX_HEADERS, ServeLimits, StreamInProgress, serve};

@@ -5,13 +5,14 @@
 //! 40 ms if the peer delays its TCP acknowledgements.
 
 mod connection;
+mod reader;
 mod unread_body;
 mod unsent;
 
 use crate::settings::Serving;
 use axum::Router;
 use connection::Streaming;
-pub use connection::{Connection, StreamInProgress};
+pub use connection::{Connection, MAX_HEADERS, StreamInProgress};
 use model::bucket_address;
 use std::collections::HashMap;
 use std::io::Result;
@@ -287,7 +288,13 @@ async fn accept(listener: &TcpListener, write_timeout: Duration) -> Result<(TcpS
     let (stream, peer) = listener.accept().await?;
     stream.set_nodelay(true)?;
     #[cfg(target_os = "linux")]
-    socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(write_timeout))?;
+    {
+        let socket = socket2::SockRef::from(&stream);
+        socket.set_tcp_user_timeout(Some(write_timeout))?;
+        // Otherwise the kernel keeps megabytes for a client that does not read, and no pool counts
+        // them.
+        socket.set_tcp_notsent_lowat(16 * 1024)?;
+    }
     Ok((stream, peer.ip()))
 }
 
@@ -300,12 +307,14 @@ mod tests {
     use tokio::runtime::Builder;
 
     #[tokio::test]
-    async fn small_responses_are_sent_without_delay() {
+    async fn the_kernel_neither_delays_small_responses_nor_keeps_large_ones() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap());
         let (_client, accepted) = tokio::join!(client, accept(&listener, Duration::from_secs(1)));
         let (stream, _) = accepted.unwrap();
         assert!(stream.nodelay().unwrap());
+        #[cfg(target_os = "linux")]
+        assert!(socket2::SockRef::from(&stream).tcp_notsent_lowat().unwrap() > 0);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! it can close.
 
 use super::cancelled;
+use super::reader::YieldingReader;
 use super::unread_body::SharedBody;
 use super::unsent::{Part, Unsent};
 use axum::Router;
@@ -26,6 +27,11 @@ use tokio_util::io::InspectReader;
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
+/// As many as hyper accepts with HTTP/1.1.
+pub const MAX_HEADERS: usize = 100;
+/// After a request with more headers, the client is told to use a new connection. A proxy does
+/// that. After this many, the connection is cut.
+const MAX_LARGE_HEADS: usize = 3;
 const MAX_HEADER_BYTES: u32 = 64 * 1024;
 /// How much of its bodies an HTTP/2 client may send before a handler reads them.
 const WINDOW_BYTES: u32 = 256 * 1024;
@@ -96,7 +102,14 @@ impl Connection {
 
     /// Returns when the connection has ended.
     pub(super) async fn serve(self: Arc<Self>, stream: TcpStream, router: Router) {
+        let (large_heads, cut) = (AtomicUsize::new(0), Notify::new());
         let service = service_fn(|mut request: Request<Incoming>| {
+            if request.headers().len() > MAX_HEADERS {
+                self.close.cancel();
+                if large_heads.fetch_add(1, Ordering::Relaxed) == MAX_LARGE_HEADS {
+                    cut.notify_one();
+                }
+            }
             let is_http2 = request.version() == Version::HTTP_2;
             let mut in_progress = self.begin_request(is_http2);
             request.extensions_mut().insert(Arc::clone(&self));
@@ -122,8 +135,10 @@ impl Connection {
                 )
             }
         });
-        let reader = Arc::clone(&self);
-        let stream = InspectReader::new(stream, move |_| reader.received_bytes());
+        let (reader, writer) = stream.into_split();
+        let connection = Arc::clone(&self);
+        let reader = InspectReader::new(reader, move |_| connection.received_bytes());
+        let stream = tokio::io::join(YieldingReader::new(reader), writer);
         let mut http = auto::Builder::new(TokioExecutor::new());
         // hyper's timeout for a head also closes connections that are idle between two requests.
         http.http1().header_read_timeout(None);
@@ -136,7 +151,11 @@ impl Connection {
             ended = connection.as_mut() => ended,
             () = cancelled(&self.close) => {
                 connection.as_mut().graceful_shutdown();
-                connection.await
+                tokio::select! {
+                    biased;
+                    () = cut.notified() => return,
+                    ended = connection => ended,
+                }
             }
         };
         if let Err(error) = ended {
