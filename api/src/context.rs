@@ -1,6 +1,6 @@
 //! The context of one request, which the middleware and the extractors share.
 
-use crate::credentials::Grant;
+use crate::credentials::AccessCheck;
 use crate::error::HttpProblem;
 use crate::state::ApiState;
 use admission::{Permit, Requester, Work};
@@ -46,7 +46,7 @@ pub(crate) struct RequestRecord {
     pub(crate) key: Option<KeyId>,
     pub(crate) user: Option<UserId>,
     pub(crate) verdicts: Vec<NamedVerdict>,
-    pub(crate) grant: Option<Grant>,
+    pub(crate) access_check: Option<AccessCheck>,
     /// Why the access has ended, if it has.
     pub(crate) refusal: Option<HttpProblem>,
     /// Of the pool of requests, or of that of anonymous bodies.
@@ -102,16 +102,21 @@ impl RequestContext {
 
     /// Fails if the caller has lost the access that the request was given. From then on, its work
     /// can neither read nor write.
-    pub(crate) async fn check_access(&self, api: &ApiState) -> Result<(), HttpProblem> {
-        let Some(grant) = self.record(|record| record.grant.clone()) else {
+    pub(crate) async fn check_access(
+        &self,
+        api: &ApiState,
+        max_age: Duration,
+    ) -> Result<(), HttpProblem> {
+        let Some(access_check) = self.record(|record| record.access_check.clone()) else {
             return Ok(());
         };
-        grant.check(api).await.map_err(|error| {
-            let refusal = HttpProblem::from(error);
-            self.record(|record| record.refusal = Some(refusal.clone()));
-            self.work.end_access();
-            refusal
-        })
+        access_check
+            .check(api, max_age)
+            .await
+            .inspect_err(|refusal| {
+                self.record(|record| record.refusal = Some(refusal.clone()));
+                self.work.end_access();
+            })
     }
 
     /// The request id and trace context that are attached to each queued command.

@@ -3,16 +3,22 @@
 //! Only admin keys, which are a setting, are verified here. `Ops::authenticate` verifies the keys
 //! of applications, and `SigningKeys` the tokens of users.
 
+use crate::error::HttpProblem;
 use crate::state::ApiState;
 use admission::{Requester, Work};
 use http::{HeaderMap, HeaderValue, header};
-use model::error::{Error, Result};
+use model::error::Result;
 use model::user_tokens::is_user_token;
 use model::{KeyId, Number, User, clock};
 use ops::{Credential, Role};
 use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
+use std::time::Duration;
 use subtle::ConstantTimeEq;
+use wire::ProblemType::{NotFound, Unauthenticated};
+
+/// How old a look-up may be for a check that is repeated.
+pub(crate) const MAX_LOOK_UP_AGE: Duration = Duration::from_millis(500);
 
 /// The header `Authorization`. `None` also if there are two, because either could be the intended
 /// one.
@@ -20,14 +26,14 @@ use subtle::ConstantTimeEq;
 pub(crate) struct Authorization(Option<HeaderValue>);
 
 /// Who a request is from, as far as is known without a look-up.
-pub(crate) struct Claimed<'a> {
+pub(crate) struct ParsedCredential<'a> {
     pub(crate) credential: Credential<'a>,
     pub(crate) user: Option<User>,
 }
 
 /// The access that a request was given. It can end while the request lasts.
 #[derive(Clone, Debug)]
-pub(crate) struct Grant {
+pub(crate) struct AccessCheck {
     pub(crate) authorization: Authorization,
     /// That of the application.
     pub(crate) token: String,
@@ -74,11 +80,11 @@ impl Authorization {
 
     /// Fails for the token of a user that is not valid for the application `token`. For a valid
     /// one, the credential is the one that has issued it, which may have ended since.
-    pub(crate) fn claimed(&self, api: &ApiState, token: &str) -> Result<Claimed<'_>> {
+    pub(crate) fn parse(&self, api: &ApiState, token: &str) -> Result<ParsedCredential<'_>> {
         let settings = &api.settings;
         let Some(sent) = self.user_token() else {
             let credential = self.credential(&settings.auth);
-            return Ok(Claimed {
+            return Ok(ParsedCredential {
                 credential,
                 user: None,
             });
@@ -90,14 +96,14 @@ impl Authorization {
         let (user, issuer) = settings
             .signing_keys
             .verify(sent, token, admin_keys, clock::now())?;
-        Ok(Claimed {
+        Ok(ParsedCredential {
             credential: issuer.map_or(without_key, Credential::IssuedBy),
             user: Some(user),
         })
     }
 }
 
-impl Claimed<'_> {
+impl ParsedCredential<'_> {
     /// The id of the key that was sent or has issued the token, whether it is valid or not.
     pub(crate) fn key_id(&self) -> Option<KeyId> {
         match self.credential {
@@ -108,24 +114,25 @@ impl Claimed<'_> {
     }
 }
 
-impl Grant {
-    /// Fails if the access has ended. It lasts while that cannot be checked.
-    pub(crate) async fn check(&self, api: &ApiState) -> Result<()> {
+impl AccessCheck {
+    /// Fails if the access had ended `max_age` ago. It lasts while that cannot be checked.
+    pub(crate) async fn check(&self, api: &ApiState, max_age: Duration) -> Result<(), HttpProblem> {
         let checking = async {
-            let Claimed { credential, user } = self.authorization.claimed(api, &self.token)?;
-            let tenant = api.ops.authenticate(&self.token, credential).await?.tenant;
-            match (&user, self.chat) {
-                (Some(user), Some(chat)) => {
-                    api.ops.authorize_chat(tenant, Role::User(user), chat).await
-                }
-                _ => Ok(()),
+            let ParsedCredential { credential, user } =
+                self.authorization.parse(api, &self.token)?;
+            let look_up = async || Ok(api.ops.authenticate(&self.token, credential).await?.tenant);
+            let recent = api.recent_look_ups.get(&self.token, credential, max_age);
+            let tenant = recent.get_or_init(look_up).await.clone()?;
+            if let (Some(user), Some(chat)) = (&user, self.chat) {
+                api.ops
+                    .authorize_chat(tenant, Role::User(user), chat)
+                    .await?;
             }
+            Ok::<_, HttpProblem>(())
         };
         // Otherwise a caller could prevent the check by using up its share.
         match Work::of(Requester::SYSTEM).run(checking).await {
-            Err(
-                ended @ (Error::Unauthenticated | Error::InvalidUserToken(_) | Error::NotFound),
-            ) => Err(ended),
+            Err(ended) if matches!(ended.problem_type, Unauthenticated | NotFound) => Err(ended),
             _ => Ok(()),
         }
     }

@@ -255,10 +255,10 @@ impl From<Error> for HttpProblem {
                 tracing::info!(why, "refused: busy");
                 Self::new(ProblemType::Busy, "nothing was stored, try again").retry_after_s(1)
             }
-            Error::OverShare(pool) => Self::new(
+            Error::ShareExceeded(pool) => Self::new(
                 ProblemType::RateLimited,
                 format!(
-                    "nothing was done: you or your application have too much in progress ({}); \
+                    "nothing was done: your share of the pool '{}' is used up; \
                      send fewer requests at the same time, and read their responses",
                     pool.as_str()
                 ),

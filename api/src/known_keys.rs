@@ -1,36 +1,38 @@
-//! The applications of keys that were valid in requests that name their application in the body.
+//! The applications of keys that were valid lately.
 //!
-//! Until its body has arrived, such a request counts for that application. So anonymous clients,
-//! however many they are, cannot keep it out. This grants no access.
+//! Until it is authenticated, a request with such a key counts for that application. So anonymous
+//! clients, however many they are, cannot keep it out. This grants no access.
 
 use model::AppId;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
 const MAX_KEYS: usize = 10_000;
 
 #[derive(Default)]
 pub(crate) struct KnownKeys {
-    /// By the hash of the key.
-    apps: Mutex<HashMap<u64, AppId>>,
+    /// The id and the token of the application, by the hash of the key.
+    applications: Mutex<HashMap<u64, (AppId, Arc<str>)>>,
     hasher: RandomState,
 }
 
 impl KnownKeys {
-    pub(crate) fn get(&self, key: &str) -> Option<AppId> {
-        self.apps.lock().get(&self.hasher.hash_one(key)).copied()
+    pub(crate) fn get(&self, key: &str) -> Option<(AppId, Arc<str>)> {
+        let key = self.hasher.hash_one(key);
+        self.applications.lock().get(&key).cloned()
     }
 
-    /// `None`: the key was refused.
-    pub(crate) fn set(&self, key: &str, app: Option<AppId>) {
-        let (mut apps, key) = (self.apps.lock(), self.hasher.hash_one(key));
-        if apps.len() >= MAX_KEYS {
-            apps.clear();
+    pub(crate) fn insert(&self, key: &str, app: AppId, token: &str) {
+        let mut applications = self.applications.lock();
+        if applications.len() >= MAX_KEYS {
+            applications.clear();
         }
-        match app {
-            Some(app) => apps.insert(key, app),
-            None => apps.remove(&key),
-        };
+        applications.insert(self.hasher.hash_one(key), (app, token.into()));
+    }
+
+    pub(crate) fn remove(&self, key: &str) {
+        self.applications.lock().remove(&self.hasher.hash_one(key));
     }
 }

@@ -20,6 +20,7 @@ mod middleware;
 mod openapi;
 mod page;
 mod paths;
+mod recent_look_ups;
 mod request;
 mod responses;
 mod router;

@@ -6,6 +6,7 @@
 
 use crate::client_address::client_address;
 use crate::context::{NamedVerdict, REQUEST_TIMEOUT, RequestContext};
+use crate::credentials::MAX_LOOK_UP_AGE;
 use crate::error::HttpProblem;
 use crate::host_and_origin::{refuse_foreign_forms, refuse_foreign_pages};
 use crate::limits;
@@ -22,7 +23,7 @@ use futures::FutureExt;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use model::{AppId, clock};
-use process::Connection;
+use process::{Connection, MAX_HEADERS};
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -147,7 +148,7 @@ async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
     sleep(ACCESS_INTERVAL).await;
     let checking = async {
         loop {
-            match context.check_access(api).await {
+            match context.check_access(api, MAX_LOOK_UP_AGE).await {
                 Ok(()) => sleep(ACCESS_INTERVAL).await,
                 Err(refusal) if context.method.is_safe() => return refusal,
                 // Only the handler knows whether it has changed something already.
@@ -171,6 +172,10 @@ async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
 
 /// `serve` has a higher limit, beyond which the response has no body.
 fn refuse_large_head(uri: &Uri, headers: &HeaderMap) -> Result<(), HttpProblem> {
+    if headers.len() > MAX_HEADERS {
+        let detail = format!("{} headers; send at most {MAX_HEADERS}", headers.len());
+        return Err(HttpProblem::new(ProblemType::HeadTooLarge, detail));
+    }
     let path_and_query = uri.path_and_query().map_or("", PathAndQuery::as_str);
     let mut total = path_and_query.len();
     let (mut name, mut size) = ("path and query", total);

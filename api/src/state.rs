@@ -2,6 +2,7 @@
 
 use crate::auth_failures::AuthFailures;
 use crate::known_keys::KnownKeys;
+use crate::recent_look_ups::RecentLookUps;
 use crate::settings::ApiSettings;
 use admission::Pool;
 use model::PoolKind;
@@ -21,10 +22,11 @@ pub(crate) struct ApiState {
     pub(crate) settings: ApiSettings,
     pub(crate) auth_failures: AuthFailures,
     pub(crate) known_keys: KnownKeys,
+    pub(crate) recent_look_ups: RecentLookUps,
     pub(crate) pools: Pools,
 }
 
-/// One for each of these kinds.
+/// The pools of the API.
 pub(crate) struct Pools {
     pub(crate) authentications: Pool,
     pub(crate) anonymous_bodies: Pool,
@@ -32,6 +34,7 @@ pub(crate) struct Pools {
     pub(crate) body_bytes: Pool,
     pub(crate) response_bytes: Pool,
     pub(crate) streams: Pool,
+    pub(crate) deliveries: Pool,
 }
 
 impl ApiState {
@@ -47,6 +50,7 @@ impl ApiState {
             body_bytes: Pool::new(PoolKind::BodyBytes, 32 * MIB),
             response_bytes: Pool::new(PoolKind::ResponseBytes, 64 * MIB),
             streams: streams.with_max_per_user(STREAMS_PER_USER),
+            deliveries: Pool::new(PoolKind::Deliveries, 64),
         };
         Self {
             ops,
@@ -54,6 +58,7 @@ impl ApiState {
             settings,
             auth_failures: AuthFailures::default(),
             known_keys: KnownKeys::default(),
+            recent_look_ups: RecentLookUps::default(),
             pools,
         }
     }

@@ -9,12 +9,15 @@ use model::clock;
 use model::error::Error;
 use process::{Connection, StreamInProgress};
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::metrics;
 use wire::ProblemType;
 
 /// When a server stops, about this many clients return in each second.
 const RETURNING_PER_S: usize = 100;
 const LONGEST_PAUSE_S: usize = 10;
+const HEAD_BYTES_PER_STREAM: usize = 8 * 1024;
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Released when it is dropped.
 pub(crate) struct StreamPermit {
@@ -23,12 +26,15 @@ pub(crate) struct StreamPermit {
 }
 
 impl StreamPermit {
-    /// Fails if the user, the application or the process has too many open streams.
+    /// Fails if the user, the application or the process has too many open streams. A connection
+    /// keeps the memory of its request's head, so a large one counts several times.
     pub(crate) fn acquire(
         api: &ApiState,
         connection: Option<&Arc<Connection>>,
+        head_bytes: usize,
     ) -> Result<Self, HttpProblem> {
-        let permit = api.pools.streams.try_acquire(1).map_err(refusal)?;
+        let weight = head_bytes / HEAD_BYTES_PER_STREAM + 1;
+        let permit = api.pools.streams.try_acquire(weight).map_err(refusal)?;
         metrics::stream_opened();
         Ok(Self {
             _permit: permit,
@@ -43,12 +49,21 @@ impl Drop for StreamPermit {
     }
 }
 
+/// Waits for the caller's turn to send events. One event can wake thousands of streams, and all
+/// other requests would wait until they have written it.
+pub(crate) async fn wait_for_turn(api: &ApiState) {
+    // After the timeout it sends without a turn.
+    let _permit = api.pools.deliveries.acquire(DELIVERY_TIMEOUT).await;
+    // Otherwise no two would ever have a permit at the same time.
+    tokio::task::yield_now().await;
+}
+
 fn refusal(error: Error) -> HttpProblem {
     let (problem_type, why) = match error {
-        Error::OverShare(_) => (
+        Error::ShareExceeded(_) => (
             ProblemType::RateLimited,
             format!(
-                "you have too many open streams (a user can have {STREAMS_PER_USER}), or your application has; close some"
+                "too many open streams: a user can have {STREAMS_PER_USER}, and an application has a share of the server's; close some"
             ),
         ),
         Error::Busy(_) => (

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use futures::FutureExt;
 use http_body_util::BodyExt;
 
-struct Unsent {
+struct CountedBytes {
     bytes: Bytes,
     _permit: Permit,
 }
 
-impl AsRef<[u8]> for Unsent {
+impl AsRef<[u8]> for CountedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -23,7 +23,7 @@ impl AsRef<[u8]> for Unsent {
 
 /// The same bytes, which hold the permit. A connection keeps them longer than their body.
 pub(crate) fn with_permit(bytes: Bytes, permit: Permit) -> Bytes {
-    Bytes::from_owner(Unsent {
+    Bytes::from_owner(CountedBytes {
         bytes,
         _permit: permit,
     })

@@ -75,6 +75,8 @@ spec:
                     enabled: true
                     requestsPerSecond: 100
                     createsPerSecond: 50
+                    keyRequestsPerSecond: 5000
+                    usersRequestsPerSecond: 5000
                   page: false
                 description: The HTTP API.
                 properties:
@@ -738,22 +740,38 @@ spec:
                       enabled: true
                       requestsPerSecond: 100
                       createsPerSecond: 50
-                    description: Requests per second, per application and per client address.
+                      keyRequestsPerSecond: 5000
+                      usersRequestsPerSecond: 5000
+                    description: Requests per second.
                     properties:
                       createsPerSecond:
                         default: 50
-                        description: Requests that create something.
+                        description: The POST requests of one user.
                         format: int32
                         maximum: 100000.0
                         minimum: 1.0
                         type: integer
                       enabled:
                         default: true
-                        description: Whether limits apply.
+                        description: Whether these rates apply. Rates that are set for one application always apply.
                         type: boolean
+                      keyRequestsPerSecond:
+                        default: 5000
+                        description: All requests with one key of an application.
+                        format: int32
+                        maximum: 100000.0
+                        minimum: 1.0
+                        type: integer
                       requestsPerSecond:
                         default: 100
-                        description: All requests.
+                        description: All requests of one user.
+                        format: int32
+                        maximum: 100000.0
+                        minimum: 1.0
+                        type: integer
+                      usersRequestsPerSecond:
+                        default: 5000
+                        description: The requests of all users of an application together.
                         format: int32
                         maximum: 100000.0
                         minimum: 1.0
@@ -1317,7 +1335,7 @@ spec:
                     type: object
                 type: object
               mysql:
-                description: "The database: MySQL 8 or later, or MariaDB 10.6 or later."
+                description: "The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later."
                 properties:
                   migrationDeadlineSeconds:
                     default: 86400
@@ -7206,10 +7224,51 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  chats:
+                    description: Number of chats.
+                    format: int64
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   messages:
                     description: Number of messages.
                     format: int64
                     minimum: 0.0
+                    nullable: true
+                    type: integer
+                type: object
+              rateLimit:
+                default: {}
+                description: >-
+                  Requests per second. A rate that is absent is that of the ChatSystem, even if
+                  it was set through the API.
+                properties:
+                  createsPerSecond:
+                    description: The POST requests of one user.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  keyRequestsPerSecond:
+                    description: All requests with one key.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  requestsPerSecond:
+                    description: All requests of one user.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  usersRequestsPerSecond:
+                    description: The requests of all users together.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 1.0
                     nullable: true
                     type: integer
                 type: object

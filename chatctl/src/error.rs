@@ -128,10 +128,7 @@ impl fmt::Display for Refusal {
             )?;
         }
         if self.is(ProblemType::Unauthenticated) || self.is(ProblemType::Forbidden) {
-            write!(
-                f,
-                " (pass the application's key or the admin key with --key-file or CHATCTL_KEY)"
-            )?;
+            write!(f, " (pass the key with --key-file or CHATCTL_KEY)")?;
         }
         match instance {
             Some(id) if *status >= 500 => write!(f, " (status {status}, request {id})"),

@@ -167,7 +167,7 @@ pub struct ChatSystemSpec {
     /// The journal, from which messages come back that the database loses in a failover or a restore.
     #[serde(default)]
     pub journal: Journal,
-    /// The database: MySQL 8 or later, or MariaDB 10.6 or later.
+    /// The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later.
     pub mysql: Mysql,
     /// Redis 7 or later, or Valkey.
     pub redis: Redis,

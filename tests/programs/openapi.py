@@ -21,8 +21,8 @@ RULES = [
     ("parameters cannot exclude each other", "before|after|limit|order", "together with|is not a parameter of this route"),
     ("Schemathesis removes the quotes of an entity tag", "If-Match", "is not a list of entity tags"),
     ("Schemathesis sends 0 where the pattern allows only *", "If-Match", "cannot be a tag here"),
-    ("it depends on earlier requests", "keys", "there are 2 active keys already"),
-    ("it depends on earlier requests", "webhooks", "there are 10 webhooks already"),
+    ("it depends on earlier requests", "keys", "has 2 active keys already"),
+    ("it depends on earlier requests", "webhooks", "has 10 webhooks already"),
     ("it depends on earlier requests", "webhook_id", "is disabled"),
     ("the format allows other schemes and every host", "url", "does not begin with|user name|fragment|invalid host|is not https|has no public host"),
 ]

@@ -36,7 +36,7 @@ pub async fn send_webhooks(sender: WebhookSender, stop: CancellationToken) {
                     requests.spawn(async move {
                         match permit {
                             Ok(_permit) => sender.send(&leased, &stop).await,
-                            Err(_) => sender.give_back(&leased).await,
+                            Err(_) => sender.release_lease(&leased).await,
                         }
                     });
                 }

@@ -8,7 +8,7 @@
 
 use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
-use crate::credentials::{Authorization, Claimed, Grant};
+use crate::credentials::{AccessCheck, Authorization, ParsedCredential};
 use crate::description::{Credentials, Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::limits;
@@ -21,7 +21,7 @@ use model::command::Origin;
 use model::error::Error;
 use model::user_tokens::Issuer;
 use model::{Access, IdempotencyKey, KeyId, TenantId, User, UserId};
-use ops::{Action, Credential, Role};
+use ops::{Action, Caller, Credential, Role};
 use process::settings::Auth;
 use serde_json::json;
 use std::sync::Arc;
@@ -63,8 +63,8 @@ impl TenantRequest {
     }
 
     /// What an open stream has to check again and again.
-    pub(crate) fn into_grant(self) -> Grant {
-        Grant {
+    pub(crate) fn into_access_check(self) -> AccessCheck {
+        AccessCheck {
             authorization: self.authorization,
             token: self.token,
             chat: None,
@@ -140,8 +140,8 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
                 .authorize_chat(request.id, request.role(), chat)
                 .await?;
             request.context.record(|record| {
-                if let Some(grant) = &mut record.grant {
-                    grant.chat = Some(chat);
+                if let Some(access_check) = &mut record.access_check {
+                    access_check.chat = Some(chat);
                 }
             });
         }
@@ -170,7 +170,13 @@ impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
         let (context, sent) = (RequestContext::of(parts), Authorization::of(&parts.headers));
         let requester = match sent.credential(&api.settings.auth) {
             Credential::Open | Credential::Admin => Some(Requester::ADMINISTRATOR),
-            Credential::Key(key) => api.known_keys.get(key).map(|app| Requester::of(app, None)),
+            key @ Credential::Key(sent) => match api.known_keys.get(sent) {
+                Some((app, token)) => {
+                    let caller = look_up(api, &context, &token, key, None).await;
+                    caller.ok().map(|_| Requester::of(app, None))
+                }
+                None => None,
+            },
             Credential::IssuedBy(_) | Credential::Missing => {
                 return Err(api
                     .auth_failures
@@ -180,6 +186,8 @@ impl FromRequestParts<Arc<ApiState>> for UnauthenticatedRequest {
         match requester {
             Some(requester) => context.admit(api, requester)?,
             None => {
+                let anonymous = Requester::anonymous(context.client);
+                context.work.set_requester(anonymous);
                 let permit = api.pools.anonymous_bodies.try_acquire(1)?;
                 context.record(|record| record.permit = Some(permit));
             }
@@ -206,19 +214,7 @@ impl UnauthenticatedRequest {
         api: &ApiState,
         token: &str,
     ) -> Result<TenantRequest, HttpProblem> {
-        let request = authenticate_application(api, &self.0, token.to_owned()).await;
-        if let Credential::Key(key) =
-            Authorization::of(&self.0.headers).credential(&api.settings.auth)
-        {
-            match &request {
-                Ok(request) => api.known_keys.set(key, Some(request.id.app())),
-                Err(problem) if problem.problem_type == ProblemType::Unauthenticated => {
-                    api.known_keys.set(key, None);
-                }
-                Err(_) => {}
-            }
-        }
-        request
+        authenticate_application(api, &self.0, token.to_owned()).await
     }
 }
 
@@ -245,29 +241,27 @@ async fn authenticate(
         api.auth_failures
             .refuse(context.client, authorization.bearer(), error)
     };
-    let claimed = authorization.claimed(api, &token).map_err(refuse)?;
-    let user_id = claimed
+    let parsed = authorization.parse(api, &token).map_err(refuse)?;
+    let user_id = parsed
         .user
         .as_ref()
         .map(|user| UserId::of(&token, user.as_str()));
-    context.record(|record| (record.key, record.user) = (claimed.key_id(), user_id));
-    let Claimed { credential, user } = claimed;
-    let looking_up = api.pools.authentications.try_acquire(1)?;
-    let caller = api
-        .ops
-        .authenticate(&token, credential)
-        .await
-        .map_err(refuse)?;
-    drop(looking_up);
+    context.record(|record| (record.key, record.user) = (parsed.key_id(), user_id));
+    let ParsedCredential { credential, user } = parsed;
+    let caller = look_up(api, &context, &token, credential, user_id).await;
+    let caller = caller.map_err(refuse)?;
     let app = caller.tenant.app();
-    let grant = Grant {
+    let access_check = AccessCheck {
         authorization: authorization.clone(),
         token: token.clone(),
         chat: None,
     };
-    context.record(|record| (record.tenant, record.grant) = (Some(app), Some(grant)));
-    context.admit(api, Requester::of(app, user_id))?;
-    if user.is_some() || !matches!(credential, Credential::Admin) {
+    context.record(|record| (record.tenant, record.access_check) = (Some(app), Some(access_check)));
+    if user.is_none() && matches!(credential, Credential::Admin) {
+        // Otherwise a stolen key could use up the share that is needed to revoke it.
+        context.admit(api, Requester::ADMINISTRATOR)?;
+    } else {
+        context.admit(api, Requester::of(app, user_id))?;
         limits::count(api, &context, &caller, user_id).await?;
     }
     let request = TenantRequest {
@@ -284,6 +278,38 @@ async fn authenticate(
         request.role().check(Action::Write)?;
     }
     Ok(request)
+}
+
+/// Looks up a credential. That counts for the client's address only if the credential was never
+/// seen to be valid, because many clients can have the same address.
+async fn look_up(
+    api: &ApiState,
+    context: &RequestContext,
+    token: &str,
+    credential: Credential<'_>,
+    user: Option<UserId>,
+) -> Result<Caller, Error> {
+    let known = match credential {
+        Credential::Key(key) => api.known_keys.get(key).filter(|(_, of)| **of == *token),
+        _ => None,
+    };
+    let requester = match (user, &known, credential) {
+        (Some(user), ..) => Requester::with_token(user),
+        (None, Some((app, _)), _) => Requester::of(*app, None),
+        (None, None, Credential::Admin) => Requester::ADMINISTRATOR,
+        (None, None, _) => Requester::anonymous(context.client),
+    };
+    context.work.set_requester(requester);
+    let _permit = api.pools.authentications.try_acquire(1)?;
+    let caller = api.ops.authenticate(token, credential).await;
+    if let Credential::Key(key) = credential {
+        match (&caller, known) {
+            (Ok(caller), None) => api.known_keys.insert(key, caller.tenant.app(), token),
+            (Err(Error::Unauthenticated), Some(_)) => api.known_keys.remove(key),
+            _ => {}
+        }
+    }
+    caller
 }
 
 /// A request by an administrator, or any request if the server runs without keys.

@@ -16,13 +16,17 @@ pub(crate) struct LongRequest {
     context: Arc<RequestContext>,
     /// `None` if the request did not arrive over a connection of `serve`.
     connection: Option<Arc<Connection>>,
+    head_bytes: usize,
 }
 
 impl<S: Sync> FromRequestParts<S> for LongRequest {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        let headers = parts.headers.iter();
+        let headers = headers.map(|(name, value)| name.as_str().len() + value.len());
         Ok(Self {
+            head_bytes: headers.sum::<usize>() + parts.uri.query().map_or(0, str::len),
             context: RequestContext::of(parts),
             connection: parts.extensions.get::<Arc<Connection>>().cloned(),
         })
@@ -37,7 +41,7 @@ impl LongRequest {
         &self,
         api: &ApiState,
     ) -> Result<StreamPermit, HttpProblem> {
-        let permit = StreamPermit::acquire(api, self.connection.as_ref())?;
+        let permit = StreamPermit::acquire(api, self.connection.as_ref(), self.head_bytes)?;
         self.context.record(|record| record.permit = None);
         Ok(permit)
     }

@@ -3,7 +3,7 @@
 //! proxy buffers streams.
 
 use super::Route;
-use crate::credentials::Grant;
+use crate::credentials::{AccessCheck, MAX_LOOK_UP_AGE};
 use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::request::auth::CallerRequest;
@@ -12,7 +12,7 @@ use crate::request::prefer::{WAIT, WaitPreference};
 use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::json;
 use crate::state::ApiState;
-use crate::streams::{StreamPermit, reconnect_pause_s};
+use crate::streams::{StreamPermit, reconnect_pause_s, wait_for_turn};
 use crate::unsent::with_permit;
 use admission::Work;
 use axum::body::Body;
@@ -35,7 +35,7 @@ use wire::{Event, EventPage, signal_event};
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// Many proxies close a connection on which nothing is sent for 30 or 60 seconds.
 const HEARTBEAT: Duration = Duration::from_secs(25);
-/// After its key was revoked or its token has expired, a stream ends within this time.
+/// How often a stream checks its credential.
 const ACCESS_INTERVAL: Duration = Duration::from_secs(4);
 /// The pause of a stream whose caller has too much that is not sent yet.
 const UNSENT_PAUSE: Duration = Duration::from_millis(500);
@@ -68,7 +68,7 @@ async fn follow_events(
     }
     let permit = request.acquire_stream_permit(&api)?;
     let events = EventStream {
-        grant: tenant.into_grant(),
+        access_check: tenant.into_access_check(),
         next_check: Instant::now() + ACCESS_INTERVAL,
         heartbeats: interval_at(Instant::now() + HEARTBEAT, HEARTBEAT),
         shutdown: request.shutdown(),
@@ -178,6 +178,7 @@ async fn page(
                 next = timeout(time_left, listener.next()) => next.ok(),
                 () = shutdown.cancelled() => None,
             };
+            wait_for_turn(api).await;
         }
     }
     let (events, reset) = match next {
@@ -199,7 +200,7 @@ async fn page(
 struct EventStream {
     api: Arc<ApiState>,
     listener: Listener,
-    grant: Grant,
+    access_check: AccessCheck,
     next_check: Instant,
     heartbeats: Interval,
     shutdown: CancellationToken,
@@ -244,13 +245,17 @@ impl EventStream {
                 let pause_s = reconnect_pause_s(&self.api);
                 return Some(format!("retry: {pause_s}000\n{}", self.without_object("position")).into());
             }
-            () = end_of_access(&self.api, &self.grant, &mut self.next_check) => return None,
+            () = end_of_access(&self.api, &self.access_check, &mut self.next_check) => return None,
             _ = self.heartbeats.tick() => None,
             next = self.listener.next() => Some(next),
         };
         loop {
+            wait_for_turn(&self.api).await;
             if self.next_check <= Instant::now() {
-                self.grant.check(&self.api).await.ok()?;
+                self.access_check
+                    .check(&self.api, MAX_LOOK_UP_AGE)
+                    .await
+                    .ok()?;
                 self.next_check = Instant::now() + ACCESS_INTERVAL;
             }
             let text = match &next {
@@ -277,10 +282,10 @@ impl EventStream {
 }
 
 /// Checks the access at `next_check` and at intervals, and returns when it has ended.
-async fn end_of_access(api: &ApiState, grant: &Grant, next_check: &mut Instant) {
+async fn end_of_access(api: &ApiState, access_check: &AccessCheck, next_check: &mut Instant) {
     loop {
         sleep_until(*next_check).await;
-        if grant.check(api).await.is_err() {
+        if access_check.check(api, MAX_LOOK_UP_AGE).await.is_err() {
             return;
         }
         *next_check = Instant::now() + ACCESS_INTERVAL;

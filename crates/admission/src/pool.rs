@@ -16,8 +16,8 @@ use telemetry::metrics::{self, PoolLimit};
 use tokio::sync::oneshot;
 
 /// Clones share the pool. Methods act for the requester of the current `Work`, unless they take
-/// one. They fail with `OverShare` if the requester or its group has too much already, with `Busy`
-/// if others have, and with `Unauthenticated` if the access of the work has ended.
+/// one. They fail with `ShareExceeded` if the requester or its group has too much already, with
+/// `Busy` if others have, and with `Unauthenticated` if the access of the work has ended.
 #[derive(Clone)]
 pub struct Pool(Arc<Mutex<State>>);
 
@@ -185,12 +185,16 @@ impl Accounts {
         } else if room_of_group(taken, self.capacity) < amount {
             PoolLimit::Application
         } else {
-            PoolLimit::Caller
+            match requester.member {
+                Member::User(_) => PoolLimit::User,
+                Member::Address(_) => PoolLimit::Address,
+                Member::Owner => PoolLimit::Application,
+            }
         };
         metrics::admission_refused(self.kind, limit);
         match limit {
             PoolLimit::Pool => Error::Busy(format!("the pool '{}' is full", self.kind.as_str())),
-            PoolLimit::Application | PoolLimit::Caller => Error::OverShare(self.kind),
+            _ => Error::ShareExceeded(self.kind),
         }
     }
 

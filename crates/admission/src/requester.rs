@@ -15,6 +15,7 @@ pub(crate) enum Group {
     System,
     Administrator,
     Anonymous,
+    TokenHolders,
     Application(AppId),
 }
 
@@ -29,7 +30,7 @@ pub(crate) enum Member {
 impl Requester {
     /// The process itself, which works for all. It takes turns with others, but has no share.
     pub const SYSTEM: Self = Self::owner_of(Group::System);
-    /// The administrator, outside of applications.
+    /// All requests with the admin key.
     pub const ADMINISTRATOR: Self = Self::owner_of(Group::Administrator);
 
     /// A client that is not authenticated. All of them together count like one application.
@@ -37,6 +38,14 @@ impl Requester {
         Self {
             group: Group::Anonymous,
             member: Member::Address(bucket_address(address)),
+        }
+    }
+
+    /// A user whose token has a valid signature, but whose application is not looked up yet.
+    pub fn with_token(user: UserId) -> Self {
+        Self {
+            group: Group::TokenHolders,
+            member: Member::User(user),
         }
     }
 

@@ -47,7 +47,7 @@ impl Work {
         self.0.lock().requester = requester;
     }
 
-    /// From now on, every pool refuses this work. So it can neither read nor write any more.
+    /// From now on, `acquire` and `try_acquire` fail for this work. Its permits stay valid.
     pub fn end_access(&self) {
         self.0.lock().has_access = false;
     }

@@ -165,7 +165,7 @@ pub enum Queue {
     Messages,
     #[strum(serialize = "chat.indexing")]
     Indexing,
-    /// What a user or an application changes beyond a fair rate, so that it delays nobody else.
+    /// Changes above the indexing rate of their author or application.
     #[strum(serialize = "chat.indexing.bulk")]
     BulkIndexing,
 }

@@ -75,7 +75,7 @@ pub enum Error {
     Busy(String),
     /// The caller, or its application, has all that it may have of a pool. Nothing was done.
     #[error("the share of the pool '{}' is used up", .0.as_str())]
-    OverShare(PoolKind),
+    ShareExceeded(PoolKind),
     /// The broker had no queue for the command. Nothing was stored.
     #[error("the broker had no queue for the command")]
     Unroutable,

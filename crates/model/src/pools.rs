@@ -15,6 +15,8 @@ pub enum PoolKind {
     ResponseBytes,
     /// Streams of events, and polls that wait for one.
     Streams,
+    /// Streams and polls that are about to send events.
+    Deliveries,
     /// Requests that wait until an object is stored.
     Waiters,
     /// Commands that wait for their confirms.

@@ -237,7 +237,7 @@ pub struct Plan {
     pub commit: Option<Uid>,
 }
 
-/// A row whose entry in the search index must be written, and whose work that is.
+/// A row to index, with its author and size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowToIndex {
     pub key: MessageKey,

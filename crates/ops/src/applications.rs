@@ -2,6 +2,7 @@
 
 use crate::Ops;
 use crate::keys::{matching_key, new_key};
+use crate::state::after_commit;
 use admission::Work;
 use model::error::{Error, InvalidUserToken, Result};
 use model::rates::Rates;
@@ -16,7 +17,7 @@ use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
 /// The credential that a caller has sent.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub enum Credential<'a> {
     /// No credential is required, because `CHAT_AUTH_MODE` is `none`.
     Open,
@@ -191,7 +192,7 @@ impl Ops {
             .rename_application(tenant, &name, clock::now())
             .await?
         {
-            self.application(tenant).await
+            after_commit(self.application(tenant)).await
         } else {
             Err(Error::NotFound)
         }
@@ -205,7 +206,7 @@ impl Ops {
         })
         .await?;
         // `NotFound` if it was deleted in the meantime.
-        self.application(tenant).await
+        after_commit(self.application(tenant)).await
     }
 
     pub async fn delete_application(&self, tenant: TenantId) -> Result<()> {
@@ -222,9 +223,9 @@ impl Ops {
         }
     }
 
-    /// Changes an application's keys or limits, or deletes it, and removes it from caches before and
-    /// after that, in a task of its own: the store completes a COMMIT even if the caller gives up,
-    /// and no cache may keep what was read before.
+    /// Changes an application's keys or limits, or deletes it, and removes it from caches before
+    /// and after that, in a task of its own: the store completes a COMMIT even if the caller gives
+    /// up, and no cache may keep what was read before.
     pub(crate) async fn change_application<F>(
         &self,
         token: Token,

@@ -45,7 +45,7 @@ impl Ops {
         }
         // `NotFound` if it was deleted in the meantime.
         self.application(tenant).await?;
-        let problem = format!("there are {MAX_LIVE_KEYS} active keys already");
+        let problem = format!("has {MAX_LIVE_KEYS} active keys already");
         Err(Error::invalid(
             "keys",
             InvalidValue::new(problem, "revoke one of them first: DELETE ../keys/{key_id}"),

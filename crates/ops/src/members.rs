@@ -11,8 +11,8 @@ use std::time::Duration;
 /// How long a user's change waits for a message that is accepted but not stored yet: only then is
 /// its author known.
 const AUTHOR_WAIT: Duration = Duration::from_secs(5);
-/// In a chat with more members, only the user learns of a read position. Otherwise one message would
-/// cause as many events as the square of their number.
+/// In a chat with more members, only the user learns of a read position. Otherwise one message
+/// would cause as many events as the square of their number.
 const MAX_READ_AUDIENCE: u32 = 50;
 
 impl Ops {

@@ -6,6 +6,7 @@
 //! until both are repeated.
 
 use crate::Ops;
+use crate::state::after_commit;
 use crate::take_number::NumberRequest;
 use model::error::{Error, Result};
 use model::{Application, Quota, TenantId, Usage, clock};
@@ -20,7 +21,7 @@ impl Ops {
             })
             .await?;
         if set {
-            self.application(tenant).await
+            after_commit(self.application(tenant)).await
         } else {
             Err(Error::NotFound)
         }

@@ -4,6 +4,7 @@ use crate::cpu::CpuLimiter;
 use crate::known_applications::KnownApplications;
 use crate::live::Hub;
 use crate::maybe_stored::Waiters;
+use admission::{Requester, Work};
 use ports::Ports;
 use std::sync::Arc;
 
@@ -27,4 +28,10 @@ impl Ops {
             waiters: Arc::default(),
         }
     }
+}
+
+/// Reads the result of a change. The caller's share must not refuse that, because the refusal would
+/// say that nothing was done.
+pub(crate) async fn after_commit<T>(read: impl Future<Output = T>) -> T {
+    Work::of(Requester::SYSTEM).run(read).await
 }

@@ -11,6 +11,7 @@ mod signature;
 pub use send::{Sent, WebhookSender};
 
 use crate::Ops;
+use crate::state::after_commit;
 use model::error::{Error, Result};
 use model::{
     InvalidValue, KeyId, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
@@ -62,7 +63,7 @@ impl Ops {
         }
         // `NotFound` if it was deleted in the meantime.
         self.application(tenant).await?;
-        let problem = format!("there are {MAX_WEBHOOKS} webhooks already");
+        let problem = format!("has {MAX_WEBHOOKS} webhooks already");
         let fix = "delete one of them first: DELETE ../webhooks/{webhook_id}";
         Err(Error::invalid("webhooks", InvalidValue::new(problem, fix)))
     }
@@ -140,7 +141,7 @@ impl Ops {
         let store = &self.ports.store;
         retry_conflicts(|| store.change_webhook(tenant, by, uid, changes, now)).await?;
         // `NotFound` if it was deleted in the meantime.
-        self.webhook(tenant, id).await
+        after_commit(self.webhook(tenant, id)).await
     }
 
     /// For a worker, which sends with `client`.

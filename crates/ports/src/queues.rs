@@ -9,8 +9,8 @@ use model::error::{Error, Result};
 /// lost any more.
 #[async_trait]
 pub trait Publisher: Send + Sync {
-    /// Reserves a slot for one publish. `Busy` or `OverShare` if none becomes free within 200 ms.
-    /// Callers reserve a slot before they take a number, so that an overloaded queue wastes no
+    /// Reserves a slot for one publish. `Busy` or `ShareExceeded` if none becomes free within 200
+    /// ms. Callers reserve a slot before they take a number, so that an overloaded queue wastes no
     /// numbers.
     async fn slot(&self) -> Result<Box<dyn Slot>>;
     /// `Ok` if the queue can currently accept commands.

@@ -38,7 +38,7 @@ pub fn fit_to_open_files(settings: &Serving) -> Serving {
     fitted
 }
 
-/// Each of both gets at least half of the files that are left, if it wants them.
+/// Connections and streams can each use at least half of the remaining files.
 fn fit((connections, streams): (u32, u32), open_files: u64) -> (u32, u32) {
     let left = u32::try_from(open_files - RESERVE.min(open_files / 2)).unwrap_or(u32::MAX);
     let streams = streams.min(left.saturating_sub(connections).max(left / 2));

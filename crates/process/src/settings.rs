@@ -148,8 +148,8 @@ pub struct Serving {
     pub cors_origins: Vec<String>,
     /// Requests per second: off, or any of these rates: for each user (general), for the POST
     /// requests of each user (create), for each key (key), and for all users of an application
-    /// (users). Bursts can be twice the rate. Unset: off without keys, otherwise
-    /// general=100/s,create=50/s,key=5000/s,users=5000/s.
+    /// (users). Bursts can be twice the rate. Rates that are left out are off without keys,
+    /// otherwise general=100/s,create=50/s,key=5000/s,users=5000/s.
     #[arg(long, env = "CHAT_RATE_LIMIT", value_name = "general=100/s,create=50/s", value_parser = Rates::parse)]
     rate_limit: Option<Rates>,
     /// Maximum connections to the API. When all are in use, a new one replaces the one that has
@@ -158,8 +158,8 @@ pub struct Serving {
     #[arg(long, env = "CHAT_MAX_CONNECTIONS", default_value = "1000", value_parser = value_parser!(u32).range(1..=100_000))]
     pub max_connections: u32,
     /// Maximum streams of events and waiting polls. Each needs a connection, which does not count
-    /// as one of CHAT_MAX_CONNECTIONS, and an open file. Both limits are lowered if there are too
-    /// few files. 0 to 100000.
+    /// as one of CHAT_MAX_CONNECTIONS, and an open file. Both settings are lowered if the limit of
+    /// open files is too low. 0 to 100000.
     #[arg(long, env = "CHAT_MAX_STREAMS", default_value = "10000", value_parser = value_parser!(u32).range(0..=100_000))]
     pub max_streams: u32,
     /// Numbers reserved at once per chat; a killed process leaves at most this many unused. 1 to
@@ -234,9 +234,13 @@ impl Serving {
     }
 
     pub fn rates(&self) -> Rates {
-        self.rate_limit.unwrap_or_else(|| {
-            Rates::parse(default_rate_limit(self.auth_mode)).expect("both defaults are rates")
-        })
+        let defaults = Rates::parse(default_rate_limit(self.auth_mode));
+        match self.rate_limit {
+            Some(Rates::OFF) => Rates::OFF,
+            set => set
+                .unwrap_or_default()
+                .or(defaults.expect("both defaults are rates")),
+        }
     }
 }
 

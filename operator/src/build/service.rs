@@ -24,7 +24,8 @@ pub(super) fn build(system: &System) -> Service {
     let (type_, traffic_policy) = match system.spec.service.type_ {
         ServiceType::ClusterIP => ("ClusterIP", None),
         ServiceType::NodePort => ("NodePort", None),
-        // Otherwise nodes replace the addresses of clients, and all clients share a rate limit.
+        // Otherwise nodes replace the addresses of clients, and all clients share the limits of one
+        // address.
         ServiceType::LoadBalancer => ("LoadBalancer", Some("Local".to_owned())),
     };
     Service {

@@ -140,7 +140,7 @@ pub enum AuthMode {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RateLimit {
-    /// Whether limits apply.
+    /// Whether these rates apply. Rates that are set for one application always apply.
     pub enabled: bool,
     /// All requests of one user.
     #[schemars(range(min = 1, max = 100_000))]

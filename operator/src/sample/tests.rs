@@ -66,7 +66,7 @@ fn the_metrics_of_a_role_are_the_sums_over_its_queues() {
     let expected = [
         (Role::Chats, metrics(9, 100, 40)),
         (Role::Messages, metrics(1_235, 300, 120)),
-        (Role::Indexing, metrics(0, 100, 40)),
+        (Role::Indexing, metrics(0, 200, 80)),
         (Role::Webhooks, metrics(0, 0, 0)),
     ];
     assert_eq!(sample.roles, BTreeMap::from(expected));

@@ -45,7 +45,7 @@ data:
   CHAT_NUMBERING: redis
   CHAT_PAGE: "on"
   CHAT_PATH_PREFIX: /chat
-  CHAT_RATE_LIMIT: general=100/s,create=50/s
+  CHAT_RATE_LIMIT: general=100/s,create=50/s,key=5000/s,users=5000/s
   CHAT_TRUSTED_PROXIES: "1"
   CHAT_WEBHOOK_NETWORKS: 10.20.0.0/16
 metadata:
@@ -319,7 +319,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 2bf6281b
+        chatsystem.io/settings-checksum: ac403b99
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-chats
@@ -490,7 +490,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 2bf6281b
+        chatsystem.io/settings-checksum: ac403b99
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-messages
@@ -668,7 +668,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 2bf6281b
+        chatsystem.io/settings-checksum: ac403b99
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-indexing
@@ -839,7 +839,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 2bf6281b
+        chatsystem.io/settings-checksum: ac403b99
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-webhooks
@@ -1010,7 +1010,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 2bf6281b
+        chatsystem.io/settings-checksum: ac403b99
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: api

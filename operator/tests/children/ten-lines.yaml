@@ -35,7 +35,7 @@ data:
   CHAT_LOG: info
   CHAT_NUMBERING: redis
   CHAT_PAGE: "off"
-  CHAT_RATE_LIMIT: general=100/s,create=50/s
+  CHAT_RATE_LIMIT: general=100/s,create=50/s,key=5000/s,users=5000/s
   CHAT_TRUSTED_PROXIES: "1"
 metadata:
   labels:
@@ -254,7 +254,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: afa77dbf
+        chatsystem.io/settings-checksum: 69aa17d2
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
@@ -389,7 +389,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: afa77dbf
+        chatsystem.io/settings-checksum: 69aa17d2
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
@@ -531,7 +531,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: afa77dbf
+        chatsystem.io/settings-checksum: 69aa17d2
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
@@ -666,7 +666,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: afa77dbf
+        chatsystem.io/settings-checksum: 69aa17d2
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
@@ -801,7 +801,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: afa77dbf
+        chatsystem.io/settings-checksum: 69aa17d2
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme

@@ -239,12 +239,19 @@ fn a_key_stays_valid_while_the_api_is_down() {
 
         let pods = namespace.api::<Pod>();
         pods.delete("api", &DeleteParams::default()).await.unwrap();
-        // Each change causes another reconcile.
-        for policy in ["Delete", "Retain"] {
-            let change = json!({ "spec": { "deletionPolicy": policy } });
-            patch(&namespace, "billing", change).await.unwrap();
-            wait_for_reason(&namespace, "billing", "KeyIssued").await;
-        }
+        // The restored address shows that the operator has checked the application again.
+        let secrets = namespace.api::<Secret>();
+        let change = Patch::Merge(json!({ "stringData": { "url": "changed" } }));
+        let changed = secrets
+            .patch("billing-credentials", &PatchParams::default(), &change)
+            .await;
+        let changed = changed.unwrap().data;
+        eventually("the Secret is restored", async || {
+            let secret = secrets.get("billing-credentials").await.unwrap();
+            (secret.data != changed).then_some(())
+        })
+        .await;
+        wait_for_reason(&namespace, "billing", "KeyIssued").await;
         rotate_key(&namespace, "billing", "1").await;
         wait_for_reason(&namespace, "billing", "ApiUnavailable").await;
     });

@@ -388,7 +388,7 @@ tests:
     input_series:
       - {series: 'chat_admission_refused_total{pool="streams", limit="pool", namespace="chat", chatsystem="acme", pod="a"}', values: '7x30'}
       # One user who opens too many.
-      - {series: 'chat_admission_refused_total{pool="streams", limit="caller", namespace="chat", chatsystem="acme", pod="a"}', values: '0+2x30'}
+      - {series: 'chat_admission_refused_total{pool="streams", limit="user", namespace="chat", chatsystem="acme", pod="a"}', values: '0+2x30'}
     alert_rule_test:
       - {eval_time: 25m, alertname: ChatStreamsRefused}
 

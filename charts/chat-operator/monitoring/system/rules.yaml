@@ -260,7 +260,7 @@ groups:
             At the limit it cannot accept connections.
           runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatFilesRunOut.md
       - alert: ChatStreamsRefused
-        expr: sum by (cluster, namespace, chatsystem) (increase(chat_admission_refused_total{pool="streams", limit!="caller"}[10m])) > 0
+        expr: sum by (cluster, namespace, chatsystem) (increase(chat_admission_refused_total{pool="streams", limit!="user"}[10m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

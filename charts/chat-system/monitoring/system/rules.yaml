@@ -124,10 +124,10 @@ groups:
             {{ $value | humanizePercentage }} of the batches from {{ $labels.queue }} of
             {{ $labels.namespace }}/{{ $labels.chatsystem }} fail. They are retried.
           runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatBatchesFail.md
-      # chat_batches_total does not count batches of chat.indexing. ChatIndexBehind covers that queue.
+      # chat_batches_total does not count batches for the index. ChatIndexBehind covers those queues.
       - alert: ChatQueueStalled
         expr: |
-          namespace_chatsystem_queue:chat_queue_messages:sum{queue!="chat.indexing"} > 0
+          namespace_chatsystem_queue:chat_queue_messages:sum{queue!~"chat.indexing.*"} > 0
           and on (cluster, namespace, chatsystem, queue)
           sum by (cluster, namespace, chatsystem, queue) (rate(chat_batches_total{outcome="committed"}[5m])) == 0
         for: 5m
@@ -260,7 +260,7 @@ groups:
             At the limit it cannot accept connections.
           runbook_url: https://github.com/chatsystem/chatsystem/blob/main/docs/runbooks/ChatFilesRunOut.md
       - alert: ChatStreamsRefused
-        expr: sum by (cluster, namespace, chatsystem) (increase(chat_streams_refused_total[10m])) > 0
+        expr: sum by (cluster, namespace, chatsystem) (increase(chat_admission_refused_total{pool="streams", limit!="user"}[10m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -58,13 +58,13 @@ pub struct RedisNumbers {
     shared: Arc<Shared>,
     allocations: TagBatcher<(Scope, Option<IdempotencyClaim>), Result<Answer>>,
     /// Records how the publishes of claims ended.
-    settlements: TagBatcher<Settlement, ()>,
+    settlements: TagBatcher<ClaimOutcome, ()>,
     /// Reservations and settlements in progress.
     tasks: TaskTracker,
     turns: Turns<Scope>,
 }
 
-struct Settlement {
+struct ClaimOutcome {
     scope: Scope,
     uid: Uid,
     /// As `settle.lua` names it.
@@ -137,7 +137,7 @@ impl RedisNumbers {
         number: Number,
         state: &'static str,
     ) -> JoinHandle<()> {
-        let settlement = Settlement {
+        let settlement = ClaimOutcome {
             scope,
             uid,
             state,
@@ -235,7 +235,7 @@ impl Shared {
 
     /// Retries, because until this is recorded, a repetition of the request is refused as in
     /// flight.
-    async fn settle(&self, settlements: Vec<Settlement>) -> Vec<()> {
+    async fn settle(&self, settlements: Vec<ClaimOutcome>) -> Vec<()> {
         let call = settlements.iter().fold(SETTLE.call(), |call, claim| {
             let call = call.key(&self.server.claims_key(claim.scope));
             call.arg(claim.uid.to_string())

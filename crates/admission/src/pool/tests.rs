@@ -29,7 +29,7 @@ fn the_error_says_whether_the_requester_or_others_have_too_much() {
     let pool = Pool::new(KIND, 3);
     let refusal = |requester| pool.try_acquire_for(requester, 1).err().map(|it| it.kind());
     let _first = take_all(&pool, user(1, "mallory"));
-    assert_eq!(refusal(user(1, "mallory")), Some("over_share"));
+    assert_eq!(refusal(user(1, "mallory")), Some("share_exceeded"));
     assert_eq!([user(1, "ada"), user(2, "ada")].map(refusal), [None, None]);
     let _rest = take_all(&pool, Requester::SYSTEM);
     assert_eq!(refusal(user(2, "ada")), Some("busy"));
@@ -63,12 +63,12 @@ async fn a_newcomer_waits_for_one_turn_of_a_requester_with_a_long_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_waiter_that_has_given_up_takes_nothing() {
+async fn a_cancelled_waiter_holds_no_permit() {
     let pool = Pool::new(KIND, 2);
     let mallory = user(1, "mallory");
     let running = take_all(&pool, mallory);
     let timed_out = wait(&pool, Work::of(mallory)).await.await;
-    assert!(matches!(timed_out, Err(Error::OverShare(KIND))));
+    assert!(matches!(timed_out, Err(Error::ShareExceeded(KIND))));
     let served_too_late = wait(&pool, Work::of(mallory)).await;
     drop(running);
     drop(served_too_late);

@@ -53,7 +53,7 @@ impl WebhookSender {
     }
 
     /// Up to `limit` webhooks whose next request is due, but none of the applications `except`.
-    /// Each must be passed to `send` or `give_back`.
+    /// Each must be passed to `send` or `release_lease`.
     pub async fn lease_due(&self, limit: u32, except: &[AppId]) -> Result<Vec<LeasedWebhook>> {
         let now = clock::now();
         let until = now.plus(LEASE_MS);
@@ -63,7 +63,7 @@ impl WebhookSender {
     }
 
     /// Ends a lease without a request.
-    pub async fn give_back(&self, leased: &LeasedWebhook) -> Result<Sent> {
+    pub async fn release_lease(&self, leased: &LeasedWebhook) -> Result<Sent> {
         retry(|| self.webhooks.end_lease(leased, &leased.webhook.state)).await?;
         Ok(Sent::Failed)
     }

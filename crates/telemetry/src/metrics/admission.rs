@@ -10,9 +10,11 @@ use strum::{IntoStaticStr, VariantNames};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum PoolLimit {
-    /// The share of a user, of an application's keys, or of an address.
-    Caller,
-    /// The share of an application, or of all anonymous clients.
+    /// The share of one user.
+    User,
+    /// The share of one address, before authentication.
+    Address,
+    /// The share of an application or of its keys, of the administrator, or of all addresses.
     Application,
     /// The size of the pool.
     Pool,
@@ -21,7 +23,7 @@ pub enum PoolLimit {
 declare_metrics!(
     static REFUSED: IntCounterVec = counters(
         "chat_admission_refused_total",
-        "Work that a pool refused: at the share of its caller or application, or at its own size.",
+        "Work that a pool refused: at the share of a user, address or application, or at its own size.",
         &[("pool", PoolKind::VARIANTS), ("limit", PoolLimit::VARIANTS)],
     );
 );
