@@ -24,7 +24,7 @@ pub(crate) struct Application {
     pub(crate) token: String,
     pub(crate) path: String,
     /// The application's key. The API checks it only with `CHAT_AUTH_MODE=keys`.
-    key: String,
+    pub(crate) key: String,
     chats: u64,
 }
 
@@ -137,7 +137,7 @@ impl Application {
             address: self.address,
             connections,
             requests: requests.clone(),
-            status,
+            status: Some(status),
             until,
             model: LoadModel::Closed,
         })

@@ -1,7 +1,7 @@
 //! An HTTP/1.1 connection that is kept alive. It sends prepared requests with as little work as
 //! possible, because it shares the machine with the measured server.
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -26,6 +26,18 @@ impl Connection {
     /// Sends a request and returns the body of the response. Fails unless the response has this
     /// status.
     pub(crate) async fn request(&mut self, request: &[u8], status: u16) -> Result<&[u8]> {
+        let (got, body) = self.exchange(request).await?;
+        let shown = String::from_utf8_lossy;
+        ensure!(
+            got == status,
+            "expected {status}, got {got}: {}",
+            shown(body)
+        );
+        Ok(body)
+    }
+
+    /// Sends a request, and returns the status and the body of the response.
+    pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<(u16, &[u8])> {
         self.stream.write_all(request).await?;
         self.response.clear();
         loop {
@@ -40,13 +52,7 @@ impl Connection {
             if self.response.len() < head.response_bytes {
                 continue;
             }
-            if head.status != status {
-                bail!(
-                    "expected {status}, got {}",
-                    String::from_utf8_lossy(&self.response)
-                );
-            }
-            return Ok(&self.response[head.bytes..head.response_bytes]);
+            return Ok((head.status, &self.response[head.bytes..head.response_bytes]));
         }
     }
 }
@@ -54,6 +60,11 @@ impl Connection {
 /// A request without a body.
 pub(crate) fn get(path: &str) -> Vec<u8> {
     format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n").into_bytes()
+}
+
+/// Like `get`, with a key.
+pub(crate) fn get_with(path: &str, key: &str) -> Vec<u8> {
+    with_header(&get(path), &format!("Authorization: Bearer {key}\r\n"))
 }
 
 /// A request with a JSON body and a key.
@@ -77,7 +88,6 @@ pub(crate) fn put(path: &str, key: &str) -> Vec<u8> {
 }
 
 /// Adds a header to a request. `line` must end with CR LF.
-#[cfg(feature = "stack")]
 pub(crate) fn with_header(request: &[u8], line: &str) -> Vec<u8> {
     let first = request.iter().position(|byte| *byte == b'\n');
     let (first, rest) = request.split_at(first.map_or(0, |end| end + 1));

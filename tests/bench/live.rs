@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 /// Of the server, which is a single process or `chat-api`.
 pub(crate) const SETTINGS: Settings<'static> = &[
-    // One application gets at most eight ninths of them.
+    // One application gets at most 88 % of them.
     ("CHAT_MAX_STREAMS", "20000"),
     ("CHAT_SIGNING_KEY", "the-key-that-signs-the-tokens-of-users"),
 ];
@@ -124,7 +124,7 @@ impl Delivery {
             address: application.address,
             connections: CONNECTIONS,
             requests: Arc::new(requests.collect()),
-            status: 201,
+            status: Some(201),
             until: Until::Count(messages),
             model,
         };

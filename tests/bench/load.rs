@@ -5,7 +5,7 @@
 
 use crate::connection::Connection;
 use crate::results::Results;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ pub(crate) struct Load {
     pub(crate) address: SocketAddr,
     pub(crate) connections: usize,
     pub(crate) requests: Requests,
-    /// The expected status of every response.
-    pub(crate) status: u16,
+    /// The expected status of every response. `None`: any that means success.
+    pub(crate) status: Option<u16>,
     pub(crate) until: Until,
     pub(crate) model: LoadModel,
 }
@@ -168,7 +168,9 @@ pub(crate) async fn generate(load: Load) -> Result<Measurement> {
                     return Ok::<_, anyhow::Error>(latencies);
                 }
                 let request = &requests[index % requests.len()];
-                connection.request(request, status).await?;
+                let (got, body) = connection.exchange(request).await?;
+                let is_expected = status.map_or(got < 300, |status| got == status);
+                ensure!(is_expected, "got {got}: {}", String::from_utf8_lossy(body));
                 let answered = Instant::now();
                 latencies.push((answered, answered - sent));
             }

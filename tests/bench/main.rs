@@ -3,7 +3,7 @@
 //!
 //! It is not a test: it fails if something does not work, not if something is slow. Load generator
 //! and server share this machine; their data is below `target/bench` and is removed at the end.
-//! Rounds of ChatSystem and of the baselines alternate. Rate limits are off.
+//! Rounds of ChatSystem and of the baselines alternate. Only `isolation` has rate limits.
 
 mod accept;
 mod application;
@@ -14,6 +14,7 @@ mod drain;
 mod event_stream;
 mod footprint;
 mod growth;
+mod isolation;
 mod live;
 mod load;
 mod machine;
@@ -78,6 +79,8 @@ enum Part {
     Growth,
     /// Events: their delay, their rate, and 10,000 streams.
     Live,
+    /// The latency of one application beside another one that sends all that it can.
+    Isolation,
 }
 
 /// How much is measured, and for how long.
@@ -169,6 +172,7 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
             Part::Accept => compare(data.path(), &workload, &mut results).await?,
             Part::Growth => growth::measure(data.path(), &workload, &mut results).await?,
             Part::Live => live::measure(data.path(), &workload, &mut results).await?,
+            Part::Isolation => isolation::measure(data.path(), &workload, &mut results).await?,
         }
     }
     let conditions = conditions(quick, other_programs.cpu_share()?);
@@ -178,7 +182,7 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
 
 fn conditions(quick: bool, cpu_share_of_others: f64) -> String {
     let percent = cpu_share_of_others * 100.0;
-    let mut conditions = format!("rate limits off; other programs used {percent:.0} % of the CPU");
+    let mut conditions = format!("other programs used {percent:.0} % of the CPU");
     if cpu_share_of_others > MAX_CPU_SHARE_OF_OTHERS {
         conditions += ", so REPEAT THE BENCHMARK ON AN IDLE MACHINE";
     }

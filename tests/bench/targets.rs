@@ -2,6 +2,7 @@
 
 use crate::accept::{CONNECTIONS, VARIANTS};
 use crate::growth::{REQUEST_KINDS, RequestKind};
+use crate::isolation::AGGRESSORS;
 use crate::report::format_number;
 use crate::results::Results;
 use crate::row::Row;
@@ -13,6 +14,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
         growth(results),
         footprint(results),
         live(results, 5.0, 25.0),
+        isolation(results),
     ];
     parts.into_iter().flatten().collect()
 }
@@ -28,6 +30,13 @@ fn accept(results: &Results) -> Vec<Row> {
             ["rate", "p50", "p99", "cpu"].map(|column| results.compare_column(&name, &bare, column))
         });
     rows.collect()
+}
+
+fn isolation(results: &Results) -> Vec<Row> {
+    let idle = results.row("beside nobody p99");
+    let bound = 3.0 * idle.measured + 50.0;
+    let beside = AGGRESSORS.map(|name| results.row(&format!("beside {name} p99")).at_most(bound));
+    [idle].into_iter().chain(beside).collect()
 }
 
 fn inserts(results: &Results) -> Vec<Row> {

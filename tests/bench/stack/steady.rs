@@ -42,7 +42,7 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
             address: application.address,
             connections: CONNECTIONS,
             requests: requests.clone(),
-            status: 201,
+            status: Some(201),
             until: Until::Time {
                 warm_up: Duration::ZERO,
                 measured: MEASURED,
