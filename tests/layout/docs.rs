@@ -2,6 +2,9 @@
 //! function on that page exists in the file named before it, and that each guarantee has a test.
 
 use crate::repository::{absolute, read, sources};
+use model::PoolKind;
+use std::collections::BTreeSet;
+use strum::VariantNames;
 
 #[test]
 fn the_architecture_names_only_existing_files() {
@@ -11,6 +14,35 @@ fn the_architecture_names_only_existing_files() {
         .filter(|name| is_path(name.trim_end_matches('/')) && !absolute(name).exists())
         .collect();
     assert!(missing.is_empty(), "these do not exist: {missing:?}");
+}
+
+/// `tests/ports/servers/redis/bounds.rs` does the same for the keys in Redis.
+#[test]
+fn every_table_is_documented_with_its_bound() {
+    let page = read("docs/limits.md");
+    let (_, section) = page.split_once("### In the database").unwrap();
+    let rows = section.lines().take_while(|line| !line.starts_with('#'));
+    let cells = rows.filter_map(|row| row.strip_prefix("| ")?.split_once(" | "));
+    let documented: BTreeSet<&str> = cells.flat_map(|(names, _)| code_in(names)).collect();
+    let schemas = ["mysql", "sqlite"].map(|name| {
+        let files = std::fs::read_dir(absolute(&format!("migrations/{name}"))).unwrap();
+        let texts = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
+        texts.collect::<String>()
+    });
+    let statements = schemas
+        .iter()
+        .flat_map(|text| text.split("CREATE TABLE ").skip(1));
+    let names = statements.map(|rest| rest.trim_start_matches("IF NOT EXISTS "));
+    let tables: BTreeSet<&str> = names.filter_map(|rest| rest.split(' ').next()).collect();
+    assert_eq!(tables, documented);
+}
+
+#[test]
+fn every_pool_is_documented() {
+    let page = read("docs/limits.md");
+    for kind in PoolKind::VARIANTS {
+        assert!(page.contains(&format!("| `{kind}` |")), "{kind}");
+    }
 }
 
 #[test]
@@ -58,7 +90,7 @@ fn every_guarantee_and_failure_window_names_its_test() {
         .filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let promised = promised.map(|(name, _)| name.to_owned());
     let expected: Vec<String> = promised
-        .chain((1..=65).map(|number| format!("W{number}")))
+        .chain((1..=67).map(|number| format!("W{number}")))
         .collect();
     let names: Vec<&str> = entries
         .iter()

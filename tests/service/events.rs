@@ -252,25 +252,6 @@ async fn streams_are_limited_and_a_poll_that_does_not_wait_needs_no_place() {
 }
 
 #[tokio::test]
-async fn one_application_cannot_take_the_last_streams() {
-    let system = System::with(ApiSettings {
-        max_streams: 10,
-        ..without_keys()
-    })
-    .await;
-    let path = format!("{}/events", system.create_application().await);
-    let mut streams = Vec::new();
-    for _ in 0..7 {
-        streams.push(EventStream::open(&system, &path, "", "").await);
-    }
-    let call = system.call(Method::GET, &path);
-    let refused = call.header("accept", "text/event-stream").send().await;
-    refused.expect_problem(429, "rate-limited");
-    let other = format!("{}/events", system.create_application().await);
-    EventStream::open(&system, &other, "", "").await;
-}
-
-#[tokio::test]
 async fn a_stream_ends_soon_after_its_key_was_revoked() {
     let system = System::with(with_keys()).await;
     let created = system.create_application_with_key().await;

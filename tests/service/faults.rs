@@ -9,6 +9,7 @@ use adapters::memory::numbers::MemoryNumbers;
 use adapters::sql::{SqlStore, open_sqlite};
 use api::ApiSettings;
 use async_trait::async_trait;
+use futures::poll;
 use http::Method;
 use model::command::{Command, CreateChat, DeleteChat, Envelope, Origin};
 use model::error::{Error, Result};
@@ -18,6 +19,7 @@ use ops::{Credential, NewMessage, Ops};
 use ports::{ApplicationRecord, ApplicationRecords, Numbers, Ports, Publisher, Slot};
 use process::settings::Auth;
 use serde_json::json;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -517,35 +519,16 @@ async fn a_panic_becomes_an_internal_error_without_its_message() {
 }
 
 #[tokio::test]
-async fn at_most_512_requests_run_concurrently_and_none_longer_than_15_seconds() {
+async fn no_request_runs_longer_than_15_seconds() {
     let system = start_failing_system(without_keys()).await;
     *system.fault.lock().unwrap() = Fault::Hang;
-    let send = || tokio::spawn(system.client.call(Method::GET, &system.application).send());
-    let hanging: Vec<_> = (1..512).map(|_| send()).collect();
-    let edit = system
-        .client
-        .call(Method::PATCH, &system.application)
-        .json(json!({ "name": "new" }));
-    let hanging_edit = tokio::spawn(edit.send());
-    // Further requests are refused immediately, while the others hang.
-    let is_refused = |response: &Response| response.status == 503;
-    system.client.get_until("/nowhere", is_refused).await;
-    system
-        .client
-        .get(&system.application)
-        .await
-        .expect_problem(503, "busy");
+    let call = |method| system.client.call(method, &system.application);
+    let mut read = pin!(call(Method::GET).send());
+    let mut edit = pin!(call(Method::PATCH).json(json!({ "name": "new" })).send());
+    assert!(poll!(&mut read).is_pending() && poll!(&mut edit).is_pending());
     advance_clock(Duration::from_secs(15)).await;
-    for response in hanging {
-        response.await.unwrap().expect_problem(504, "timeout");
-    }
-    let edited = hanging_edit.await.unwrap();
-    edited.expect_problem(503, "outcome-unknown");
-    system
-        .client
-        .get("/nowhere")
-        .await
-        .expect_problem(404, "not-found");
+    read.await.expect_problem(504, "timeout");
+    edit.await.expect_problem(503, "outcome-unknown");
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use axum::body::Body;
 use futures::{FutureExt, stream};
 use http::{Method, Request};
+use model::UserId;
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -133,6 +134,24 @@ async fn every_request_logs_one_line_without_confidential_data() {
     for secret in ["canary", token, key.as_str(), ADMIN_KEY] {
         assert!(!text.contains(secret), "{secret} is in the log:\n{text}");
     }
+}
+
+#[tokio::test]
+async fn the_request_of_a_user_is_logged_with_its_key_and_without_the_name() {
+    let system = System::with(with_keys()).await;
+    let created = system.create_application_with_key().await;
+    let (application, key) = (created.location(), created.string("api_key"));
+    let (lines, _guard) = capture_logs();
+    let tokens = format!("{application}/tokens");
+    let body = json!({ "user": "canary" });
+    let issued = system.with_key(key).post(&tokens, body).await.expect(200);
+    let user = system.with_key(issued.string("token"));
+    user.get(&format!("{application}/events")).await.expect(200);
+    let line = lines.of("chat::access").pop().unwrap();
+    assert_eq!(line["key_id"], key.split('_').nth(1).unwrap());
+    let id = UserId::of(token_of(&application), "canary");
+    assert_eq!(line["user_id"], id.to_string());
+    assert!(!lines.text().contains("canary"));
 }
 
 #[tokio::test]

@@ -7,24 +7,27 @@
     reason = "a test fails by panicking, also in the functions it calls"
 )]
 
+mod access;
 mod applications;
 mod auth;
 mod bad_input;
 mod chats;
 mod conditions;
+mod connections;
 mod document;
 mod events;
 mod faults;
 mod forms;
 mod headers_and_admin_port;
+mod http1;
 mod idempotency;
 mod keys;
 mod limits;
 mod logs;
 mod messages;
 mod operations;
+mod pools;
 mod search;
-mod serving;
 mod stored;
 mod system;
 mod users;

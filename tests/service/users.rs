@@ -16,7 +16,7 @@ async fn user(system: &System, application: &str, name: &str) -> Client {
     system.with_key(&issue_token(system, application, name).await)
 }
 
-async fn issue_token(issuer: &Client, application: &str, name: &str) -> String {
+pub(crate) async fn issue_token(issuer: &Client, application: &str, name: &str) -> String {
     let tokens = format!("{application}/tokens");
     let issued = issuer.post(&tokens, json!({ "user": name })).await;
     issued.expect(200).string("token").to_owned()
@@ -28,12 +28,12 @@ async fn follow(system: &System, application: &str, name: &str, after: &str) -> 
     EventStream::open(system, &format!("{application}/events"), &token, after).await
 }
 
-async fn join(system: &System, chat: &str, user: &str) {
+pub(crate) async fn join(system: &Client, chat: &str, user: &str) {
     let member = system.call(Method::PUT, &format!("{chat}/members/{user}"));
     member.send().await.expect(204);
 }
 
-async fn leave(system: &System, chat: &str, user: &str) {
+pub(crate) async fn leave(system: &Client, chat: &str, user: &str) {
     let member = format!("{chat}/members/{user}");
     system.delete(&member).await.expect(204);
 }

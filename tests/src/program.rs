@@ -34,7 +34,11 @@ impl Program {
     }
 
     pub async fn start_with(data_dir: &Path, settings: &[(&str, &str)]) -> Self {
-        let command = command(data_dir, settings);
+        Self::start_by(command(data_dir, settings), data_dir).await
+    }
+
+    /// `command` is that of the function `command`, or one that ends by executing it.
+    pub async fn start_by(command: Command, data_dir: &Path) -> Self {
         let log = data_dir.with_extension("log");
         let started = spawn_blocking(move || spawn(command, log)).await;
         started.expect("the start does not panic")

@@ -195,8 +195,8 @@ impl Writes {
                 CountKey::TotalOf(_) => unreachable!("a fold computes totals"),
             }
         }
-        for key in to_index {
-            writes.index |= 1 << to_u8(key.number);
+        for row in to_index {
+            writes.index |= 1 << to_u8(row.key.number);
         }
         writes
     }

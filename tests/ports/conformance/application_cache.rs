@@ -139,7 +139,7 @@ pub(crate) async fn every_process_sees_a_change_immediately(store: Store, wrap: 
     assert!(application.accepts_its_key(&one).await);
     application.revoke_key(&other).await.expect("revoke_key");
     assert!(!application.accepts_its_key(&one).await);
-    let added = other.rotate_key(application.tenant, Access::Read, None);
+    let added = other.rotate_key(application.tenant, None, Access::Read, None);
     let (_, _, added) = added.await.expect("rotate_key");
     assert!(application.accepts(&one, &added).await);
     let deleted = other.delete_application(application.tenant).await;

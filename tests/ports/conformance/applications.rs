@@ -4,6 +4,7 @@
 use super::fixture::{NOW, Store, Tenant, new_application, new_key, retry};
 use futures::future::join_all;
 use model::error::Error;
+use model::rates::Rates;
 use model::{Access, Application, Fingerprint, KeyRecord, Name, Number, Quota, Token, Usage};
 use ports::{
     ApplicationRecord as StoredTenant, ApplicationsStart, Creation, MAX_ENDED_KEYS, NewApplication,
@@ -23,6 +24,7 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
     } = new;
     let now = key.created_at;
     let expected = StoredTenant {
+        rate_limit: Rates::OFF,
         app,
         token,
         idem_salt,
@@ -36,6 +38,7 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
         .application(model::testing::tenant(app))
         .await;
     let expected = Application {
+        rate_limit: Rates::OFF,
         token,
         name,
         chats_count: 0,

@@ -324,7 +324,7 @@ pub(crate) async fn an_audit_finds_a_wrong_count_and_a_repair_corrects_it(store:
     store.fold().await;
     assert_eq!(drifts(&tenant).await.0, []);
     let used = Usage {
-        chats: 1,
+        chats: 2,
         messages: 5,
         bytes: 57,
     };

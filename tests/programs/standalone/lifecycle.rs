@@ -2,9 +2,10 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Command;
 use tempfile::tempdir;
 use testkit::client::{Client, token_of};
-use testkit::program::{ADMIN_KEY, Program};
+use testkit::program::{ADMIN_KEY, Program, command};
 
 #[tokio::test]
 async fn a_new_process_answers_at_the_addresses_in_its_banner() {
@@ -38,6 +39,26 @@ async fn a_client_that_hangs_does_not_delay_a_stop() {
     let mut response = [0; 25];
     client.read_exact(&mut response).unwrap();
     assert_eq!(&response, b"HTTP/1.1 100 Continue\r\n\r\n");
+    program.stop().await;
+}
+
+#[tokio::test]
+async fn the_limit_of_open_files_is_raised_and_the_settings_are_fitted_to_it() {
+    let dir = tempdir().unwrap();
+    let data = dir.path().join("data");
+    let standalone = command(&data, &[("CHAT_LOG_FORMAT", "json")]);
+    let settings = standalone
+        .get_envs()
+        .map(|(name, value)| (name, value.unwrap()));
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -Sn 256 && ulimit -Hn 1024 && exec \"$0\""]);
+    limited.arg(standalone.get_program()).envs(settings);
+    let program = Program::start_by(limited, &data).await;
+    let (log, fitted) = (
+        program.log(),
+        r#""open_files":1024,"max_connections":256,"max_streams":256"#,
+    );
+    assert!(log.contains(fitted), "{log}");
     program.stop().await;
 }
 

@@ -51,7 +51,11 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
     assert_eq!(scopes, 1);
     assert!(by > 1_000_000 + 1_000 * AGE_S.cast_unsigned(), "{by}");
     let now = clock::now();
-    let webhook = store.lease_webhooks(now, now, 1).await.unwrap().remove(0);
+    let webhook = store
+        .lease_webhooks(now, now, 1, &[])
+        .await
+        .unwrap()
+        .remove(0);
     let last = webhook.webhook.state.last;
     let known = store.changes_after(app, last, 1).await.unwrap();
     assert_eq!(known, None, "its receiver gets a reset");
