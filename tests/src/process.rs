@@ -119,9 +119,12 @@ impl Process {
         assert!(status.success(), "{status}\n{}", self.log());
     }
 
-    /// Everything written to standard error by all runs that share this log.
+    /// Everything written to standard error by all runs that share this log, without a line that is
+    /// being written.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap_or_default()
+        let log = std::fs::read(&self.log).unwrap_or_default();
+        let end = log.iter().rposition(|byte| *byte == b'\n');
+        String::from_utf8_lossy(&log[..end.map_or(0, |end| end + 1)]).into_owned()
     }
 }
 

@@ -16,7 +16,7 @@ use operator::crd::{ChatSystem, Role};
 use operator::manifest;
 use serde_json::{Value, json};
 use std::fs::File;
-use std::io::{Seek, SeekFrom};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub(crate) const TEN_LINES: &str = include_str!("../../../examples/ten-lines.yaml");
@@ -269,10 +269,9 @@ impl TestNamespace {
     pub(crate) fn requests(&self) -> Vec<Request> {
         let mut log = File::open(&self.audit_log).unwrap();
         log.seek(SeekFrom::Start(self.audit_log_start)).unwrap();
-        let log = std::io::read_to_string(log).unwrap();
         let in_namespace = format!("\"namespace\":\"{}\"", self.name);
-        let lines = log.lines().filter(|line| line.contains(&in_namespace));
-        let entries = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let lines = complete_lines(log).filter(|line| line.contains(&in_namespace));
+        let entries = lines.map(|line| serde_json::from_str::<Value>(&line).unwrap());
         let by_operator = entries.filter(|entry| entry["user"]["username"] == "operator");
         by_operator
             .map(|entry| {
@@ -456,4 +455,21 @@ pub(crate) fn is_ready(system: &ChatSystem) -> bool {
         condition(system, type_).is_some_and(|(status, _)| status == expected)
     };
     has_status("Ready", "True") && has_status("Progressing", "False")
+}
+
+/// The lines of a log that is still written. A reader can see the first part of a write, so a last
+/// line without its end is left out.
+pub(crate) fn complete_lines(log: impl Read) -> impl Iterator<Item = String> {
+    let mut log = BufReader::new(log);
+    std::iter::from_fn(move || {
+        let mut line = Vec::new();
+        log.read_until(b'\n', &mut line).unwrap();
+        (line.pop() == Some(b'\n')).then(|| String::from_utf8(line).unwrap())
+    })
+}
+
+#[test]
+fn a_line_that_is_being_written_is_not_read() {
+    let lines: Vec<_> = complete_lines(&b"{}\n{\"a\":\"\xc3"[..]).collect();
+    assert_eq!(lines, ["{}"]);
 }

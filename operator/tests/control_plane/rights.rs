@@ -4,6 +4,7 @@
 pub(crate) mod granted;
 
 use crate::control_plane::required_env;
+use crate::namespace::complete_lines;
 use granted::{RIGHTS, Right, granted_rights};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -37,8 +38,8 @@ fn used_rights(entry: &Value) -> Vec<Right> {
 #[test]
 #[ignore = "it reads the audit log of the other tests: `make test-control-plane`"]
 fn every_right_was_used() {
-    let log = std::fs::read_to_string(required_env("CONTROL_PLANE_AUDIT")).unwrap();
-    let entries = log.lines().map(|line| serde_json::from_str(line).unwrap());
+    let log = std::fs::File::open(required_env("CONTROL_PLANE_AUDIT")).unwrap();
+    let entries = complete_lines(log).map(|line| serde_json::from_str(&line).unwrap());
     let used: BTreeSet<_> = entries
         .flat_map(|entry: Value| used_rights(&entry))
         .collect();
