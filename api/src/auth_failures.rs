@@ -1,26 +1,22 @@
 //! Tells a client that sends wrong credentials too often to slow down, also without other limits.
 
 use crate::error::HttpProblem;
+use crate::recent::Recent;
 use model::error::{Error, InvalidUserToken};
 use model::rates::{Rate, Verdict, take};
 use model::{bucket_address, clock};
-use parking_lot::Mutex;
-use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use wire::ProblemType;
 
 /// Wrong credentials per second and address. A burst can have twice as many.
 const FAILURES_PER_SECOND: u32 = 20;
-const MAX_BUCKETS: usize = 10_000;
 
 /// Many clients can share an address, so a valid credential is never refused. Loopback addresses
 /// have no limit: they belong to a local proxy or to tests.
 #[derive(Default)]
 pub(crate) struct AuthFailures {
     /// See `model::rates`.
-    buckets: Mutex<HashMap<u64, i64>>,
-    hasher: RandomState,
+    buckets: Recent<i64>,
 }
 
 impl AuthFailures {
@@ -38,25 +34,18 @@ impl AuthFailures {
         if client.is_loopback() {
             return error.into();
         }
-        let verdict = self.count(self.hasher.hash_one((client, signed_token)));
+        let rate = Rate::per_second(FAILURES_PER_SECOND).expect("the rate is valid");
+        let verdict = self.buckets.update((client, signed_token), |bucket| {
+            let (verdict, after) = take(bucket.unwrap_or(0), rate, clock::now());
+            *bucket = Some(after);
+            verdict
+        });
         let limited = refuse_unless_allowed(verdict, || {
             format!(
                 "this client address has exceeded the limit of {FAILURES_PER_SECOND} wrong credentials per second"
             )
         });
         limited.err().unwrap_or_else(|| error.into())
-    }
-
-    fn count(&self, key: u64) -> Verdict {
-        let rate = Rate::per_second(FAILURES_PER_SECOND).expect("the rate is valid");
-        let mut buckets = self.buckets.lock();
-        if buckets.len() >= MAX_BUCKETS {
-            buckets.clear();
-        }
-        let bucket = buckets.entry(key).or_default();
-        let verdict;
-        (verdict, *bucket) = take(*bucket, rate, clock::now());
-        verdict
     }
 }
 

@@ -2,41 +2,28 @@
 //! they check their access.
 
 use crate::error::HttpProblem;
+use crate::recent::Recent;
 use model::TenantId;
 use ops::Credential;
-use parking_lot::Mutex;
-use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-const MAX_KEYS: usize = 10_000;
-
+/// With the time at which each began.
 #[derive(Default)]
-pub(crate) struct RecentLookUps {
-    /// With the time at which it began, by the hash of application and credential.
-    look_ups: Mutex<HashMap<u64, (Instant, LookUp)>>,
-    hasher: RandomState,
-}
+pub(crate) struct RecentLookUps(Recent<(Instant, LookUp)>);
 
 type LookUp = Arc<OnceCell<Result<TenantId, HttpProblem>>>;
 
 impl RecentLookUps {
     /// A look-up that has begun within `max_age`, or else an empty one.
     pub(crate) fn get(&self, token: &str, credential: Credential<'_>, max_age: Duration) -> LookUp {
-        let key = self.hasher.hash_one((token, credential));
-        let mut look_ups = self.look_ups.lock();
-        if let Some((_, recent)) = look_ups.get(&key).filter(|(at, _)| at.elapsed() < max_age) {
-            return recent.clone();
-        }
-        if look_ups.len() >= MAX_KEYS {
-            look_ups.clear();
-        }
-        let new = LookUp::default();
-        look_ups.insert(key, (Instant::now(), new.clone()));
-        new
+        self.0.update((token, credential), |last| {
+            last.take_if(|(began, _)| began.elapsed() >= max_age);
+            let (_, look_up) = last.get_or_insert_with(|| (Instant::now(), LookUp::default()));
+            look_up.clone()
+        })
     }
 }
 

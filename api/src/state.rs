@@ -1,11 +1,11 @@
 //! The state that all requests share, and the pools that limit what they may take.
 
 use crate::auth_failures::AuthFailures;
-use crate::known_keys::KnownKeys;
+use crate::recent::Recent;
 use crate::recent_look_ups::RecentLookUps;
 use crate::settings::ApiSettings;
 use admission::Pool;
-use model::PoolKind;
+use model::{AppId, PoolKind};
 use ops::Ops;
 use ports::Limiter;
 use std::sync::Arc;
@@ -15,13 +15,18 @@ pub(crate) const STREAMS_PER_USER: usize = 10;
 /// Requests processed concurrently. Further requests are refused, not queued.
 const MAX_REQUESTS: usize = 1_000;
 const MIB: usize = 1024 * 1024;
+/// Some of the largest pages. With only their shares, three users could leave too little for one.
+const RESPONSE_BYTES_PER_USER: usize = 4 * MIB;
 
 pub(crate) struct ApiState {
     pub(crate) ops: Ops,
     pub(crate) limiter: Arc<dyn Limiter>,
     pub(crate) settings: ApiSettings,
     pub(crate) auth_failures: AuthFailures,
-    pub(crate) known_keys: KnownKeys,
+    /// The id and the token of the application of each key that was valid lately. Until it is
+    /// authenticated, a request with such a key counts for that application. So anonymous clients,
+    /// however many they are, cannot keep it out. This grants no access.
+    pub(crate) known_keys: Recent<(AppId, Arc<str>)>,
     pub(crate) recent_look_ups: RecentLookUps,
     pub(crate) pools: Pools,
 }
@@ -43,12 +48,13 @@ impl ApiState {
         // anonymous clients together must have fewer requests than there are connections.
         let requests = MAX_REQUESTS.min(settings.max_connections as usize);
         let streams = Pool::new(PoolKind::Streams, settings.max_streams as usize);
+        let response_bytes = Pool::new(PoolKind::ResponseBytes, 64 * MIB);
         let pools = Pools {
             authentications: Pool::new(PoolKind::Authentications, requests),
             anonymous_bodies: Pool::new(PoolKind::AnonymousBodies, requests.div_ceil(16)),
             requests: Pool::new(PoolKind::Requests, requests),
             body_bytes: Pool::new(PoolKind::BodyBytes, 32 * MIB),
-            response_bytes: Pool::new(PoolKind::ResponseBytes, 64 * MIB),
+            response_bytes: response_bytes.with_max_per_user(RESPONSE_BYTES_PER_USER),
             streams: streams.with_max_per_user(STREAMS_PER_USER),
             deliveries: Pool::new(PoolKind::Deliveries, 64),
         };
@@ -57,7 +63,7 @@ impl ApiState {
             limiter,
             settings,
             auth_failures: AuthFailures::default(),
-            known_keys: KnownKeys::default(),
+            known_keys: Recent::default(),
             recent_look_ups: RecentLookUps::default(),
             pools,
         }

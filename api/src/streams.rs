@@ -63,7 +63,7 @@ fn refusal(error: Error) -> HttpProblem {
         Error::ShareExceeded(_) => (
             ProblemType::RateLimited,
             format!(
-                "too many open streams: a user can have {STREAMS_PER_USER}, and an application has a share of the server's; close some"
+                "too many open streams: a user can have {STREAMS_PER_USER}, fewer with large headers, and an application has a share of the server's; close some"
             ),
         ),
         Error::Busy(_) => (

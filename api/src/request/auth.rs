@@ -304,8 +304,10 @@ async fn look_up(
     let caller = api.ops.authenticate(token, credential).await;
     if let Credential::Key(key) = credential {
         match (&caller, known) {
-            (Ok(caller), None) => api.known_keys.insert(key, caller.tenant.app(), token),
-            (Err(Error::Unauthenticated), Some(_)) => api.known_keys.remove(key),
+            (Ok(caller), None) => api
+                .known_keys
+                .set(key, Some((caller.tenant.app(), token.into()))),
+            (Err(Error::Unauthenticated), Some(_)) => api.known_keys.set(key, None),
             _ => {}
         }
     }

@@ -1,7 +1,8 @@
 //! A queue in which groups take turns, and within a group its members.
 
 use crate::requester::{Group, Member, Requester};
-use std::collections::{HashMap, VecDeque};
+use foldhash::HashMap;
+use std::collections::VecDeque;
 use std::hash::Hash;
 
 /// The items of one requester stay in order.
@@ -48,7 +49,7 @@ impl<K, V> Default for RoundRobin<K, V> {
     fn default() -> Self {
         Self {
             order: VecDeque::new(),
-            values: HashMap::new(),
+            values: HashMap::default(),
         }
     }
 }

@@ -4,10 +4,10 @@ use crate::fair_queue::FairQueue;
 use crate::requester::{Group, Member, Requester};
 use crate::share::{Taken, room, room_of_group};
 use crate::work::current_requester;
+use foldhash::HashMap;
 use model::PoolKind;
 use model::error::{Error, Result};
 use parking_lot::Mutex;
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::Hash;
 use std::sync::Arc;
@@ -53,8 +53,8 @@ impl Pool {
                 capacity,
                 max_per_user: usize::MAX,
                 all: 0,
-                groups: HashMap::new(),
-                members: HashMap::new(),
+                groups: HashMap::default(),
+                members: HashMap::default(),
             },
             waiting: FairQueue::default(),
         })))

@@ -57,10 +57,6 @@ impl Requester {
         }
     }
 
-    pub fn is_anonymous(self) -> bool {
-        self.group == Group::Anonymous
-    }
-
     const fn owner_of(group: Group) -> Self {
         let member = Member::Owner;
         Self { group, member }
