@@ -185,7 +185,7 @@ with_both_protocols!(
     a_new_connection_replaces_the_longest_idle_one_and_never_a_busy_one,
     a_new_connection_replaces_one_without_requests,
     idle_connections_are_closed_after_the_idle_timeout,
-    a_client_that_reads_no_responses_is_disconnected,
+    a_client_that_reads_hardly_anything_is_disconnected,
     a_slow_body_gets_a_timeout_response,
     a_request_with_very_many_headers_ends_its_connection,
     a_body_that_is_too_large_leaves_the_connection_usable,
@@ -228,9 +228,9 @@ async fn idle_connections_are_closed_after_the_idle_timeout(protocol: Protocol) 
     silent.expect_closed().await;
 }
 
-async fn a_client_that_reads_no_responses_is_disconnected(protocol: Protocol) {
+async fn a_client_that_reads_hardly_anything_is_disconnected(protocol: Protocol) {
     let server = start_server_with(ServeLimits {
-        write_timeout: Duration::from_millis(100),
+        write_timeout: Duration::from_millis(750),
         ..ServeLimits::connections(1)
     })
     .await;
@@ -243,12 +243,15 @@ async fn a_client_that_reads_no_responses_is_disconnected(protocol: Protocol) {
             while client.write_all(requests.as_bytes()).await.is_ok() {}
         }
         Protocol::Http2 => {
-            // It reads its socket and answers pings, but its window stays closed.
+            // It reads its socket and answers pings, but opens its window for 2 KB a second.
             let mut peer = Peer::connect(&server, protocol).await;
             let request = Request::get("http://localhost/openapi.json");
             let response = peer.begin(request, Body::empty()).await.await.unwrap();
+            let mut body = response.into_body();
+            while body.frame().await.expect("the response is cut").is_ok() {
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            }
             peer.expect_closed().await;
-            assert!(response.into_body().collect().await.is_err());
         }
     }
 }

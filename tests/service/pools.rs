@@ -2,7 +2,7 @@
 
 use crate::events::EventStream;
 use crate::system::{ADMIN_KEY, System, TIMEOUT, with_keys};
-use crate::users::issue_token;
+use crate::users::{issue_token, join};
 use admission::{Requester, Work};
 use api::ApiSettings;
 use async_trait::async_trait;
@@ -83,6 +83,28 @@ async fn a_stolen_key_cannot_prevent_its_revocation_and_then_takes_nothing_from_
     owner.get(&thief.messages).await.expect(200);
     let _held = hold_until_refused(unfinished).await;
     owner.get(&thief.messages).await.expect(200);
+}
+
+#[tokio::test]
+async fn users_who_do_not_read_leave_room_for_the_largest_pages_of_their_application() {
+    let system = System::with(with_keys()).await;
+    let tenant = Tenant::create(&system).await;
+    for _ in 0..30 {
+        tenant.send(&"😀".repeat(10_000)).await;
+    }
+    let (chat, page) = (
+        tenant.messages.trim_end_matches("/messages"),
+        &tenant.messages,
+    );
+    let mut unread = Vec::new();
+    for name in ["a", "b", "c", "d", "e", "f", "g", "h"] {
+        join(&tenant.client, chat, name).await;
+        let token = issue_token(&tenant.client, &tenant.application, name).await;
+        let request = || Request::get(page).header("authorization", format!("Bearer {token}"));
+        unread.push(keep_until_refused(|| tenant.begin(request().body(Body::empty()))).await);
+    }
+    assert!(unread.iter().all(|pages| !pages.is_empty()));
+    tenant.client.get(page).await.expect(200);
 }
 
 /// An application with a chat.

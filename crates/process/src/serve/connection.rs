@@ -4,7 +4,7 @@
 use super::cancelled;
 use super::reader::YieldingReader;
 use super::unread_body::SharedBody;
-use super::unsent::{Part, Unsent};
+use super::unsent::Unsent;
 use axum::Router;
 use http::header::{CONNECTION, HeaderValue};
 use http::{Request, Version};
@@ -128,8 +128,8 @@ impl Connection {
                     let close = HeaderValue::from_static("close");
                     response.headers_mut().insert(CONNECTION, close);
                 }
-                let unsent = is_http2.then(|| connection.unsent.clone());
-                let watch = move |bytes| Part::new(bytes, unsent.as_ref());
+                let unsent = connection.unsent.clone();
+                let watch = move |bytes| unsent.watch(bytes);
                 Ok::<_, Infallible>(
                     response.map(|body| body.map_frame(move |frame| frame.map_data(&watch))),
                 )

@@ -1,7 +1,7 @@
-//! Notices parts of responses that an HTTP/2 client does not take.
+//! Notices parts of responses that a client does not take, or takes too slowly.
 //!
-//! Such a client can read its socket and answer pings while it grants no window (RFC 9113, 6.9), so
-//! the timeout of the socket never expires.
+//! The timeout of the socket is not enough. An HTTP/2 client can read its socket and answer pings
+//! while it grants no window (RFC 9113, 6.9), and any client can take a few bytes now and then.
 
 use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
@@ -10,6 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// A client that reads more slowly falls behind.
+const MIN_BYTES_PER_SECOND: f64 = 8_192.0;
+
 /// The parts that one connection has not sent completely. Clones share them.
 #[derive(Clone, Default)]
 pub(super) struct Unsent(Arc<Mutex<Parts>>);
@@ -17,38 +20,34 @@ pub(super) struct Unsent(Arc<Mutex<Parts>>);
 #[derive(Default)]
 struct Parts {
     last_id: u64,
-    last_progress: HashMap<u64, Instant>,
+    /// When the next byte of each part is due, at the lowest rate.
+    due: HashMap<u64, Instant>,
 }
 
 /// A part of a response, which reports when some of it is sent.
 pub(super) struct Part {
     bytes: Bytes,
-    /// `None` with HTTP/1.1.
-    watched: Option<(Unsent, u64)>,
+    unsent: Unsent,
+    id: u64,
 }
 
 impl Unsent {
     pub(super) fn count(&self) -> usize {
-        self.0.lock().last_progress.len()
+        self.0.lock().due.len()
     }
 
-    /// The longest time for which nothing of a part was sent.
-    pub(super) fn stalled_for(&self) -> Duration {
-        let oldest = self.0.lock().last_progress.values().min().copied();
+    /// How far the slowest part is behind the lowest rate.
+    pub(super) fn behind(&self) -> Duration {
+        let oldest = self.0.lock().due.values().min().copied();
         oldest.map_or(Duration::ZERO, |oldest| oldest.elapsed())
     }
-}
 
-impl Part {
-    pub(super) fn new(bytes: Bytes, unsent: Option<&Unsent>) -> Self {
-        let watched = unsent.map(|unsent| {
-            let mut parts = unsent.0.lock();
-            parts.last_id += 1;
-            let id = parts.last_id;
-            parts.last_progress.insert(id, Instant::now());
-            (unsent.clone(), id)
-        });
-        Self { bytes, watched }
+    pub(super) fn watch(&self, bytes: Bytes) -> Part {
+        let mut parts = self.0.lock();
+        parts.last_id += 1;
+        let (unsent, id) = (self.clone(), parts.last_id);
+        parts.due.insert(id, Instant::now());
+        Part { bytes, unsent, id }
     }
 }
 
@@ -63,16 +62,33 @@ impl Buf for Part {
 
     fn advance(&mut self, count: usize) {
         self.bytes.advance(count);
-        if let Some((unsent, id)) = self.watched.as_ref().filter(|_| count > 0) {
-            unsent.0.lock().last_progress.insert(*id, Instant::now());
+        let earned = Duration::from_secs_f64(count as f64 / MIN_BYTES_PER_SECOND);
+        if let Some(due) = self.unsent.0.lock().due.get_mut(&self.id) {
+            *due = Instant::now().min(*due + earned);
         }
     }
 }
 
 impl Drop for Part {
     fn drop(&mut self) {
-        if let Some((unsent, id)) = &self.watched {
-            unsent.0.lock().last_progress.remove(id);
+        self.unsent.0.lock().due.remove(&self.id);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_client_below_the_lowest_rate_falls_behind() {
+        for (per_second, behind) in [(0, 10), (4_096, 5), (8_192, 0), (50_000, 0)] {
+            let unsent = Unsent::default();
+            let mut part = unsent.watch(vec![0; 1 << 20].into());
+            for _ in 0..10 {
+                tokio::time::advance(Duration::from_secs(1)).await;
+                part.advance(per_second);
+            }
+            assert_eq!(unsent.behind(), Duration::from_secs(behind));
         }
     }
 }
