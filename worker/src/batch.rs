@@ -38,10 +38,14 @@ impl Batch {
     }
 
     fn push(&mut self, delivery: Delivery) {
-        let envelope = delivery.envelope.as_ref();
-        self.bytes += envelope.map_or(0, |envelope| envelope.command.bytes());
+        self.bytes += bytes(&delivery);
         self.deliveries.push(delivery);
     }
+}
+
+pub(crate) fn bytes(delivery: &Delivery) -> usize {
+    let envelope = delivery.envelope.as_ref();
+    envelope.map_or(0, |envelope| envelope.command.bytes())
 }
 
 /// Size and duration of a processed batch. The clients whose commands it contained have just been
@@ -107,7 +111,7 @@ fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mu
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use async_trait::async_trait;
     use model::Millis;
@@ -153,10 +157,21 @@ mod tests {
         }
     }
 
-    fn delivery() -> Delivery {
+    /// A queue that ends after deliveries of these sizes.
+    pub(crate) fn waiting(sizes: &[usize]) -> Box<dyn Deliveries> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        assert!(
+            sizes
+                .iter()
+                .all(|size| sender.send(delivery(*size)).is_ok())
+        );
+        Box::new(Channel(receiver))
+    }
+
+    fn delivery(bytes: usize) -> Delivery {
         let command = IndexRows {
             rows: Vec::new(),
-            bytes: 10,
+            bytes,
             is_bulk: false,
             accepted_at: Millis::new(0),
         };
@@ -172,7 +187,7 @@ mod tests {
     /// while it is collected.
     async fn collected(waiting: usize, later: usize, previous: BatchStats) -> usize {
         let (sender, receiver) = mpsc::unbounded_channel();
-        let send = |sender: &mpsc::UnboundedSender<Delivery>| sender.send(delivery()).is_ok();
+        let send = |sender: &mpsc::UnboundedSender<Delivery>| sender.send(delivery(10)).is_ok();
         for _ in 0..waiting {
             send(&sender);
         }
@@ -210,7 +225,7 @@ mod tests {
     async fn a_batch_ends_with_the_delivery_that_reaches_its_bytes() {
         let (sender, receiver) = mpsc::unbounded_channel();
         for _ in 0..5 {
-            assert!(sender.send(delivery()).is_ok());
+            assert!(sender.send(delivery(10)).is_ok());
         }
         let limits = BatchLimits {
             bytes: 25,
@@ -234,11 +249,11 @@ mod tests {
         let mut channel = Channel(receiver);
         let mut batch = Batch::default();
         for _ in 1..LIMITS.size {
-            assert!(sender.send(delivery()).is_ok());
+            assert!(sender.send(delivery(10)).is_ok());
         }
         let filling = collect_full(&mut channel, LIMITS, &mut batch);
         assert!(filling.now_or_never().is_none(), "one place is left");
-        assert!(sender.send(delivery()).is_ok());
+        assert!(sender.send(delivery(10)).is_ok());
         collect_full(&mut channel, LIMITS, &mut batch).await;
         assert_eq!(batch.len(), LIMITS.size);
     }
@@ -246,7 +261,7 @@ mod tests {
     #[tokio::test]
     async fn a_cancelled_collection_keeps_its_deliveries() {
         let (sender, receiver) = mpsc::unbounded_channel();
-        assert!(sender.send(delivery()).is_ok());
+        assert!(sender.send(delivery(10)).is_ok());
         let mut channel = Channel(receiver);
         let mut batch = Batch::default();
         let collecting = collect(&mut channel, LIMITS, previous(5), &mut batch);

@@ -14,7 +14,7 @@ use model::{MessageKey, Millis, clock};
 use ops::index::{self, FairRate};
 use ops::journal;
 use ops::persist::{self, CommandResult};
-use ports::{Delivery, Settlement, WorkerPorts};
+use ports::{Deliveries, Delivery, Settlement, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -35,14 +35,15 @@ const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .with_max_delay(Duration::from_secs(1))
     .without_max_times();
 
-/// Consumes until `stop`, then finishes everything already delivered.
+/// Consumes until `stop`, then finishes everything already delivered. `queue` is the name in logs
+/// and metrics.
 pub async fn consume(
     ports: WorkerPorts,
     queue: Queue,
+    mut deliveries: Box<dyn Deliveries>,
     limits: BatchLimits,
     stop: CancellationToken,
 ) {
-    let mut deliveries = ports.subscriber.consume(queue);
     let mut pauses = PAUSES.build();
     let mut previous = BatchStats::default();
     let mut batch = Batch::default();

@@ -11,6 +11,7 @@ mod consume;
 mod journal;
 mod supervise;
 mod tasks;
+mod turns;
 mod upkeep;
 mod webhooks;
 

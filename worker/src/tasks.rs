@@ -4,6 +4,7 @@ use crate::batch::BatchLimits;
 use crate::consume::consume;
 use crate::journal::check_journal;
 use crate::supervise::supervise;
+use crate::turns::InTurn;
 use crate::upkeep;
 use model::clock;
 use model::command::Queue;
@@ -29,8 +30,8 @@ const REMOTE_STORE_BATCH: BatchLimits = BatchLimits {
     max_concurrent: 3,
     ..STORE_BATCH
 };
-/// The pause lets a steady stream of messages share index commits. The index of a single process
-/// has one writer, so other messages may wait for one batch of bulk work.
+/// The pause lets a steady stream of messages share index commits. A new message may wait for
+/// one batch of bulk work.
 const INDEX_BATCH: BatchLimits = BatchLimits {
     size: 10_000,
     bytes: 1 << 20,
@@ -94,14 +95,19 @@ pub async fn start(
             upkeep::compare_index(ports, take_overflow.clone(), stop)
         }),
     ];
-    let indexing = [Queue::Indexing, Queue::BulkIndexing]
-        .map(|queue| spawn_consumer(ports, queue, INDEX_BATCH, &stop_indexing));
+    // The index has one writer, so both of its queues share batches.
+    let queue = Queue::Indexing;
+    let indexing = spawn_task(queue.name(), ports, &stop_indexing, move |ports, stop| {
+        let [regular, bulk] = [queue, Queue::BulkIndexing].map(|one| ports.subscriber.consume(one));
+        let both = Box::new(InTurn::new(regular, bulk));
+        consume(ports, queue, both, INDEX_BATCH, stop)
+    });
     Ok(WorkerTasks {
         stop_indexing,
         stop,
         storing: storing.into(),
         background,
-        indexing: indexing.into(),
+        indexing: vec![indexing],
     })
 }
 
@@ -140,7 +146,8 @@ fn spawn_consumer(
     stop: &CancellationToken,
 ) -> Task {
     spawn_task(queue.name(), ports, stop, move |ports, stop| {
-        consume(ports, queue, limits, stop)
+        let deliveries = ports.subscriber.consume(queue);
+        consume(ports, queue, deliveries, limits, stop)
     })
 }
 

@@ -7,7 +7,7 @@ use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
 use super::window::count_fitting;
 use async_trait::async_trait;
-use model::error::Result;
+use model::error::{Error, Result};
 use model::search::{fold, words};
 use model::{Chat, ChatKey, Message, MessageKey, Page, State, Token};
 use ports::{Digest, GlobalReader, IndexDocument, IndexEntry, IndexWrite};
@@ -101,7 +101,18 @@ impl GlobalReader for SqlStore {
              {join} chats c ON c.app_id = m.app_id AND c.number = m.chat_number \
              {join} applications a ON a.app_id = m.app_id WHERE m.uid IS NOT NULL"
         );
-        self.messages_with_keys(&sql, keys, index_write).await
+        let mut writes = self.messages_with_keys(&sql, keys, index_write).await?;
+        // Splitting a megabyte would hold up the other tasks of this thread for tens of
+        // milliseconds.
+        let splitting = tokio::task::spawn_blocking(move || {
+            for write in &mut writes {
+                if let IndexWrite::Put(document) = write {
+                    document.words = words(&document.words);
+                }
+            }
+            writes
+        });
+        splitting.await.map_err(Error::internal)
     }
 
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>> {
@@ -201,7 +212,8 @@ impl SqlStore {
     }
 }
 
-/// What the index should hold for a row with a uid. Stubs are never indexed.
+/// What the index should hold for a row with a uid. Stubs are never indexed. The words are not
+/// split yet.
 fn index_write(row: &mut ColumnReader<'_>) -> Result<IndexWrite> {
     let key = row.message_key()?;
     let uid = row.uid()?.ok_or_else(|| damaged("a row without a uid"))?;
@@ -215,7 +227,7 @@ fn index_write(row: &mut ColumnReader<'_>) -> Result<IndexWrite> {
             // An edit of the content may arrive after a later one of the metadata, which leaves
             // `rev` as it is.
             entry: entry(content_rev.next().get()),
-            words: words(&content),
+            words: content,
             author: author.as_deref().map(fold),
             created_at,
         }),

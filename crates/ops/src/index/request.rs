@@ -15,6 +15,9 @@ use tokio::time::Instant;
 const WINDOW: Duration = Duration::from_secs(1);
 /// In one window: about 300 short messages, or one of the longest.
 const AUTHOR_BYTES: usize = 32 << 10;
+/// An application has its rate twice: for authors who have written no more than this in the window,
+/// and for the rest. So a few who write much cannot use up the rate of all.
+const LITTLE_BYTES: usize = 1 << 10;
 const APPLICATION_BYTES: usize = 256 << 10;
 /// A command ends with the row that reaches this size. So a consumer can keep its batches small.
 const COMMAND_BYTES: usize = 128 << 10;
@@ -26,7 +29,8 @@ pub struct FairRate(Mutex<ThisSecond>);
 #[derive(Default)]
 struct ThisSecond {
     start: Option<Instant>,
-    applications: HashMap<AppId, usize>,
+    /// By whether the authors have written little.
+    applications: HashMap<(AppId, bool), usize>,
     authors: HashMap<(AppId, Author), usize>,
 }
 
@@ -48,15 +52,15 @@ impl ThisSecond {
     /// What is not admitted does not count, so one author cannot use up the application's rate.
     fn admit(&mut self, row: &RowToIndex) -> bool {
         let app = row.key.chat.app;
-        let of_application = self.applications.entry(app).or_default();
-        if *of_application >= APPLICATION_BYTES {
+        let author = row.author.as_ref();
+        let of_author = author.map(|author| self.authors.entry((app, author.clone())).or_default());
+        let written = of_author.as_deref().copied();
+        let is_little = written.is_some_and(|written| written + row.bytes <= LITTLE_BYTES);
+        let of_application = self.applications.entry((app, is_little)).or_default();
+        if *of_application >= APPLICATION_BYTES || written.unwrap_or(0) >= AUTHOR_BYTES {
             return false;
         }
-        if let Some(author) = &row.author {
-            let of_author = self.authors.entry((app, author.clone())).or_default();
-            if *of_author >= AUTHOR_BYTES {
-                return false;
-            }
+        if let Some(of_author) = of_author {
             *of_author += row.bytes;
         }
         *of_application += row.bytes;
@@ -142,7 +146,8 @@ mod tests {
         assert_eq!(within(rows(1, Some("mallory"), 50, 40_000), now), 1);
         assert_eq!(within(rows(1, Some("ada"), 5, 100), now), 5);
         assert_eq!(within(rows(2, None, 1_000, 1_024), now), 256);
-        assert_eq!(within(rows(2, Some("ada"), 1, 100), now), 0);
+        assert_eq!(within(rows(2, Some("mallory"), 1, 2_000), now), 0);
+        assert_eq!(within(rows(2, Some("ada"), 20, 100), now), 10);
         assert_eq!(within(rows(3, Some("mallory"), 1, 100), now), 1);
         assert_eq!(within(rows(1, Some("mallory"), 1, 100), now), 0);
         assert_eq!(within(rows(1, Some("mallory"), 1, 100), now + WINDOW), 1);
