@@ -35,3 +35,22 @@ impl Ops {
 pub(crate) async fn after_commit<T>(read: impl Future<Output = T>) -> T {
     Work::of(Requester::SYSTEM).run(read).await
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use admission::Pool;
+    use model::{AppId, PoolKind};
+
+    #[tokio::test]
+    async fn a_read_after_a_commit_is_not_refused_for_the_share_of_its_caller() {
+        let pool = Pool::new(PoolKind::DatabaseConnections, 3);
+        let request = async {
+            let _held = pool.try_acquire(1).unwrap();
+            assert!(pool.try_acquire(1).is_err());
+            assert!(after_commit(async { pool.try_acquire(1) }).await.is_ok());
+        };
+        let caller = Requester::of(AppId::from_stored(1), None);
+        Work::of(caller).run(request).await;
+    }
+}

@@ -175,6 +175,10 @@ fn rate_limits_are_on_by_default_whenever_keys_are() {
         "general=100/s,create=50/s,key=5000/s,users=5000/s"
     );
     assert_eq!(rates(&[keys, "--rate-limit=off"]), "off");
+    assert_eq!(
+        rates(&[keys, "--rate-limit=key=7/s"]),
+        "general=100/s,create=50/s,key=7/s,users=5000/s"
+    );
 }
 
 #[test]
