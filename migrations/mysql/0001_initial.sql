@@ -101,7 +101,7 @@ CREATE TABLE IF NOT EXISTS preconditions (
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
--- no rows in count_ledger.
+-- no rows in count_ledger. Nor has kind 3, the members of a chat.
 CREATE TABLE IF NOT EXISTS counts (
     kind SMALLINT NOT NULL,
     app_id BIGINT NOT NULL,

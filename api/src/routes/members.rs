@@ -136,6 +136,7 @@ async fn list_members(
 /// Add a user to a chat.
 ///
 /// The user can then read the whole chat, send messages to it, and change or delete own messages.
+/// A chat can have 100,000 members.
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",

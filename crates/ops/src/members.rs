@@ -13,14 +13,15 @@ use std::time::Duration;
 const AUTHOR_WAIT: Duration = Duration::from_secs(5);
 /// In a chat with more members, only the user learns of a read position. Otherwise one message
 /// would cause as many events as the square of their number.
-const MAX_READ_AUDIENCE: u32 = 50;
+const MAX_READ_AUDIENCE: u64 = 50;
+const MAX_MEMBERS: u64 = 100_000;
 
 impl Ops {
     /// Gives a user access to a chat, which may be accepted but not stored yet.
     pub async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<()> {
         self.chat(tenant, chat).await?;
         let store = &self.ports.store;
-        let add = || store.add_member(tenant, chat, user);
+        let add = || store.add_member(tenant, chat, user, MAX_MEMBERS);
         if retry_conflicts(add).await? {
             self.notify_of_changes(tenant);
         }
@@ -90,9 +91,7 @@ impl Ops {
         through: Number,
     ) -> Result<()> {
         let store = &self.ports.store;
-        let is_private = store
-            .has_more_members(tenant, chat, MAX_READ_AUDIENCE)
-            .await?;
+        let is_private = store.members_count(tenant, chat).await? > MAX_READ_AUDIENCE;
         if let Some(through) = store
             .raise_read_through(tenant, chat, user, through)
             .await?

@@ -8,13 +8,19 @@ use std::collections::HashMap;
 #[async_trait]
 pub trait Members: Send + Sync {
     /// Adds a user to a chat and logs that, whether the chat is stored or not. Returns false if the
-    /// user is a member already. `NotFound` if the application is deleted.
-    async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
+    /// user is a member already. `NotFound` if the application is deleted. `Invalid` if the chat
+    /// has `max_members` others.
+    async fn add_member(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        user: &User,
+        max_members: u64,
+    ) -> Result<bool>;
     /// Removes a user from a chat and logs that. Returns false if the user is no member.
     async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
     async fn is_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool>;
-    /// Whether a chat has more members than `count`. Reads no more than these.
-    async fn has_more_members(&self, tenant: TenantId, chat: Number, count: u32) -> Result<bool>;
+    async fn members_count(&self, tenant: TenantId, chat: Number) -> Result<u64>;
     /// The members of a chat whose names come after `after`, in the order of their names.
     async fn members(
         &self,

@@ -5,6 +5,7 @@ use futures::future::join_all;
 use model::command::Command;
 use model::error::Error;
 use model::{Author, Change, ChangeKind, EventId, Member, MemberChat, Number, Page, User};
+use ports::retry::retry_conflicts;
 
 fn user(name: &str) -> User {
     User::parse(name).expect("the name is valid")
@@ -12,7 +13,7 @@ fn user(name: &str) -> User {
 
 async fn join(tenant: &Tenant, chat: u64, name: &str) -> bool {
     let (members, user) = (&tenant.store.members, user(name));
-    retry(|| members.add_member(tenant.id, number(chat), &user)).await
+    retry(|| members.add_member(tenant.id, number(chat), &user, u64::MAX)).await
 }
 
 async fn leave(tenant: &Tenant, chat: u64, name: &str) -> bool {
@@ -121,11 +122,32 @@ pub(crate) async fn members_are_listed_by_name_page_by_page(store: Store) {
     assert_eq!(names, ["Zoë", "ada", "bob", "eve"]);
 }
 
+pub(crate) async fn nobody_joins_a_full_chat(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    let try_join = async |name: String| {
+        let user = user(&name);
+        retry_conflicts(|| store.members.add_member(tenant.id, number(1), &user, 3)).await
+    };
+    let joined = join_all((0..6).map(|n| try_join(n.to_string()))).await;
+    let is_refused = |result: &&Result<_, _>| matches!(result, Err(Error::Invalid { .. }));
+    assert_eq!(joined.iter().filter(is_refused).count(), 3, "{joined:?}");
+    let member = joined.iter().position(Result::is_ok);
+    let member = member.expect("three have joined").to_string();
+    assert!(!try_join(member.clone()).await.expect("a member"));
+    assert!(leave(&tenant, 1, &member).await);
+    assert!(try_join("ada".to_owned()).await.expect("room"));
+    let count = store.members.members_count(tenant.id, number(1)).await;
+    assert_eq!(count.expect("members_count"), 3);
+}
+
 pub(crate) async fn nobody_joins_a_deleted_application(store: Store) {
     let tenant = Tenant::new(&store).await;
     tenant.delete().await;
     let ada = user("ada");
-    let joined = store.members.add_member(tenant.id, number(1), &ada).await;
+    let joined = store
+        .members
+        .add_member(tenant.id, number(1), &ada, 1)
+        .await;
     assert!(matches!(joined, Err(Error::NotFound)), "{joined:?}");
 }
 
@@ -269,8 +291,4 @@ pub(crate) async fn concurrent_read_positions_each_get_their_own_result(store: S
         futures::future::join_all(raising).await,
         [Some(3), None, Some(1), Some(2)]
     );
-    for (count, expected) in [(2, true), (3, false)] {
-        let has_more = store.members.has_more_members(tenant.id, number(1), count);
-        assert_eq!(has_more.await.expect("has_more_members"), expected);
-    }
 }

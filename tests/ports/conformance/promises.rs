@@ -28,6 +28,7 @@ macro_rules! promises_of_the_store {
             a_user_who_is_added_concurrently_joins_once,
             members_and_memberships_are_those_of_one_application,
             members_are_listed_by_name_page_by_page,
+            nobody_joins_a_full_chat,
             nobody_joins_a_deleted_application,
             unread_messages_are_the_live_ones_of_others_above_the_position,
             a_read_position_never_falls_and_ends_at_a_stored_message,

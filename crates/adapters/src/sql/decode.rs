@@ -16,6 +16,7 @@ pub(super) const DELETED: i64 = 1;
 pub(super) const KIND_CHATS: i64 = 0;
 pub(super) const KIND_MESSAGES: i64 = 1;
 pub(super) const KIND_TOTAL: i64 = 2;
+pub(super) const KIND_MEMBERS: i64 = 3;
 
 /// `m.app_id, m.chat_number, ..`
 pub(super) fn prefixed(prefix: &str, columns: &[&str]) -> String {

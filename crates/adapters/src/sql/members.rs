@@ -2,24 +2,31 @@
 
 use super::applications::lock_application;
 use super::changes::log_changes;
-use super::decode::{ColumnReader, damaged};
+use super::decode::{ColumnReader, KIND_MEMBERS, damaged};
 use super::member_chats::chats_of_member;
 use super::read_positions::ReadPosition;
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::{Change, ChangeKind, Member, MemberChat, Number, Page, TenantId, User};
+use model::{Change, ChangeKind, InvalidValue, Member, MemberChat, Number, Page, TenantId, User};
 use ports::Members;
 use sqlx::any::AnyRow;
 use std::collections::HashMap;
 
 const MEMBER_KEY: &str = "app_id = ? AND user = ? AND chat_number = ?";
+const SELECT_COUNT: &str = "SELECT n FROM counts WHERE kind = ? AND app_id = ? AND chat_number = ?";
 
 #[async_trait]
 impl Members for SqlStore {
-    async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
-        self.write(async |tx| add(tx, tenant, chat, user).await)
+    async fn add_member(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        user: &User,
+        max_members: u64,
+    ) -> Result<bool> {
+        self.write(async |tx| add(tx, tenant, chat, user, max_members).await)
             .await
     }
 
@@ -34,13 +41,11 @@ impl Members for SqlStore {
         Ok(row.is_some())
     }
 
-    async fn has_more_members(&self, tenant: TenantId, chat: Number, count: u32) -> Result<bool> {
-        let sql =
-            "SELECT chat_number FROM members WHERE app_id = ? AND chat_number = ? LIMIT 1 OFFSET ?";
-        Ok(self
-            .fetch_optional(sql, (tenant, chat, count))
-            .await?
-            .is_some())
+    async fn members_count(&self, tenant: TenantId, chat: Number) -> Result<u64> {
+        let row = self
+            .fetch_optional(SELECT_COUNT, (KIND_MEMBERS, tenant, chat))
+            .await?;
+        row.map_or(Ok(0), |row| ColumnReader::over(&row).count())
     }
 
     async fn members(
@@ -119,7 +124,13 @@ impl Members for SqlStore {
     }
 }
 
-async fn add(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Result<bool> {
+async fn add(
+    tx: &mut Tx,
+    tenant: TenantId,
+    chat: Number,
+    user: &User,
+    max_members: u64,
+) -> Result<bool> {
     // This delays the deletion of the application. A row that is added after a deletion would never
     // be removed.
     let lock = tx.dialect().share_lock;
@@ -137,6 +148,15 @@ async fn add(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Result
     let columns = ["app_id", "user", "chat_number", "since", "read_through"];
     tx.run(insert("members", &columns, 1), (member, 0_i64, 0_i64))
         .await?;
+    add_to_count(tx, tenant, chat, 1).await?;
+    let count = tx
+        .fetch_optional(SELECT_COUNT, (KIND_MEMBERS, tenant, chat))
+        .await?;
+    if count.map_or(Ok(0), |row| ColumnReader::over(&row).count())? > max_members {
+        let problem = format!("the chat has {max_members} members already");
+        let problem = InvalidValue::new(problem, "remove one of them first");
+        return Err(Error::invalid("user", problem));
+    }
     log_change(tx, ChangeKind::Created, tenant, chat, user).await?;
     // The position is known only now, so this one row is written after the log.
     let sql = format!(
@@ -151,8 +171,17 @@ async fn remove(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Res
     if tx.run(sql, (tenant, user, chat)).await? == 0 {
         return Ok(false);
     }
+    add_to_count(tx, tenant, chat, -1).await?;
     log_change(tx, ChangeKind::Deleted, tenant, chat, user).await?;
     Ok(true)
+}
+
+/// Without the ledger, because each change of a member locks the log of its application anyway.
+async fn add_to_count(tx: &mut Tx, tenant: TenantId, chat: Number, members: i64) -> Result<()> {
+    let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
+    let sql = insert("counts", &columns, 1) + tx.dialect().or_add_to_count;
+    let count = (KIND_MEMBERS, tenant, chat);
+    tx.run(sql, (count, members, 0_i64)).await.map(drop)
 }
 
 async fn log_change(

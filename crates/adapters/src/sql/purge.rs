@@ -14,7 +14,7 @@ use ports::Purged;
 use std::collections::{BTreeMap, BTreeSet};
 
 const BY_APP: &str = "app_id = ?";
-const BY_COUNTED: &str = "kind IN (0, 1, 2) AND app_id = ?";
+const BY_COUNTED: &str = "kind IN (0, 1, 2, 3) AND app_id = ?";
 /// A scope starts with the application's id and a colon; ';' follows ':' in ASCII.
 const BY_SCOPE: &str = "scope >= ? AND scope < ?";
 

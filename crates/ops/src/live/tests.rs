@@ -367,7 +367,7 @@ impl OneUser {
 
 #[async_trait]
 impl Members for OneUser {
-    async fn add_member(&self, _: TenantId, _: Number, _: &User) -> Result<bool> {
+    async fn add_member(&self, _: TenantId, _: Number, _: &User, _: u64) -> Result<bool> {
         unreachable!("readers do not call this")
     }
 
@@ -379,7 +379,7 @@ impl Members for OneUser {
         unreachable!("readers do not call this")
     }
 
-    async fn has_more_members(&self, _: TenantId, _: Number, _: u32) -> Result<bool> {
+    async fn members_count(&self, _: TenantId, _: Number) -> Result<u64> {
         unreachable!("readers do not call this")
     }
 

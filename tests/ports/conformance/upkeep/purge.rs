@@ -158,7 +158,7 @@ pub(crate) async fn a_removed_application_leaves_only_its_tombstone(store: Store
     let edit = edit_message_if(IfMatch::Any, tenant.message(1, 1), 1, "edited");
     tenant.execute([edit]).await;
     let ada = User::parse("ada").expect("the name is valid");
-    retry(|| store.members.add_member(tenant.id, number(1), &ada)).await;
+    retry(|| store.members.add_member(tenant.id, number(1), &ada, 1)).await;
     tenant.delete().await;
     purge_all(&store, 100).await;
     store.fold().await;
