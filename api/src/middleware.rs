@@ -23,7 +23,7 @@ use futures::FutureExt;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use model::{AppId, clock};
-use process::{Connection, MAX_HEADERS};
+use process::{ACCESS_LOG, Connection, MAX_HEADERS};
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -96,7 +96,7 @@ impl Drop for Access {
         let method = context.method.as_str();
         telemetry::metrics::http_request(method, &context.route, status, elapsed.as_secs_f64());
         tracing::info!(
-            target: "chat::access",
+            target: ACCESS_LOG,
             request_id = context.request_id,
             method,
             route = &*context.route,
@@ -156,7 +156,8 @@ async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
             }
         }
     };
-    match timeout_at(context.started + REQUEST_TIMEOUT, checking).await {
+    // Boxed, because it is large, and few requests get here.
+    match Box::pin(timeout_at(context.started + REQUEST_TIMEOUT, checking)).await {
         Ok(refusal) => refusal,
         Err(_) if context.method.is_safe() => HttpProblem::new(
             ProblemType::Timeout,

@@ -31,7 +31,7 @@ impl PlainInserts {
             .create_if_missing(true)
             .journal_mode(SqliteJournalMode::Wal)
             .synchronous(SqliteSynchronous::Full)
-            .pragma("wal_autocheckpoint", "1000")
+            .pragma("wal_autocheckpoint", "2000")
             .pragma("cache_size", "-4000");
         let mut connection = options.connect().await?;
         connection.execute(sqlx::raw_sql(TABLES)).await?;

@@ -12,6 +12,7 @@ pub mod shutdown;
 
 pub use admin::{AdminServer, admin_router};
 pub use command_line::is_known;
+pub use logging::ACCESS_LOG;
 pub use open_files::fit_to_open_files;
 pub use run::{
     bind, block_on, block_on_one_thread, print, run, start_logging, start_traces, warn_of_plaintext,

@@ -51,10 +51,11 @@ pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore
 }
 
 async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Result<AnyPool> {
-    // All writes wait for a checkpoint. One of 1,000 pages took 10 ms, one of 4,000 took 55.
+    // All writes wait for a checkpoint. One of 4,000 pages took 55 ms; with 1,000, accepting was
+    // about 5 % slower.
     let mut pragmas =
         "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA busy_timeout = 5000; \
-                       PRAGMA wal_autocheckpoint = 1000; PRAGMA journal_size_limit = 67108864; \
+                       PRAGMA wal_autocheckpoint = 2000; PRAGMA journal_size_limit = 67108864; \
                        PRAGMA cache_size = -4000; PRAGMA temp_store = MEMORY;"
             .to_owned();
     if let Some(pages) = max_pages {

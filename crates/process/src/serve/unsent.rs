@@ -5,7 +5,7 @@
 
 use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ pub(super) struct Unsent(Arc<Mutex<Parts>>);
 struct Parts {
     last_id: u64,
     /// When the next byte of each part is due, at the lowest rate.
-    due: HashMap<u64, Instant>,
+    due: BTreeMap<u64, Instant>,
 }
 
 /// A part of a response, which reports when some of it is sent.
