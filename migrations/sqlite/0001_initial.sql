@@ -93,6 +93,16 @@ CREATE TABLE preconditions (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX preconditions_by_age ON preconditions (checked_at);
 
+-- Deleted chats that may still have live messages. Those up to the number purged_through are purged. mark is random, and
+-- changes whenever the purge has to start again.
+CREATE TABLE purges (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    purged_through INTEGER NOT NULL,
+    mark INTEGER NOT NULL,
+    PRIMARY KEY (app_id, chat_number)
+) STRICT, WITHOUT ROWID;
+
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has

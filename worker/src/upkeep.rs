@@ -11,6 +11,8 @@ use tokio_util::sync::CancellationToken;
 /// Time between two passes that explain gaps, and between two that remove old changes from the
 /// logs.
 const GAP_INTERVAL: Duration = Duration::from_secs(60);
+/// Quotas need the next fold, so a long purge is interrupted for it.
+const PURGE_BUDGET: Duration = Duration::from_secs(1);
 /// Time between two audits of all counts.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
@@ -29,7 +31,7 @@ pub(crate) async fn fold_and_purge(
 
 async fn fold_and_purge_once(ports: &WorkerPorts) -> Result<(), Error> {
     counts::fold(&*ports.store).await?;
-    counts::purge(&*ports.store, &*ports.publisher).await?;
+    counts::purge(&*ports.store, &*ports.publisher, PURGE_BUDGET).await?;
     Ok(())
 }
 

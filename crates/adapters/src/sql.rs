@@ -27,6 +27,7 @@ mod mysql;
 mod numbers;
 mod pool;
 mod purge;
+mod purge_cursors;
 mod read_positions;
 mod reader;
 mod restore;

@@ -9,7 +9,7 @@ use model::error::Result;
 use model::rows::RowToIndex;
 use ports::retry::retry;
 use ports::{Drift, Publisher, Upkeep};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use telemetry::metrics;
 
 /// Ledger rows folded in one transaction.
@@ -47,39 +47,50 @@ pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {
 /// Deletes the rows that are still live in deleted chats and applications, and removes them from
 /// the index. Then removes the remaining rows of applications that were deleted a while ago, keys
 /// that were revoked or expired 30 days ago, and results of conditions that are as old. Returns the
-/// number of rows.
-pub async fn purge(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<u64> {
-    let mut total = 0;
-    loop {
-        let messages = retry(|| upkeep.to_purge(PURGE_ROWS)).await?;
-        let message_count = messages.len();
-        // Publish the index command first. The indexer removes these messages, because their chat
-        // is deleted. Once they are purged, `to_purge` does not return them again, so a crash in
-        // between would leave them in the index.
-        let removed = messages.iter().copied().map(RowToIndex::removed);
-        index::request_bulk(publisher, removed.collect()).await?;
-        let purged = retry(|| upkeep.purge(&messages, PURGE_ROWS, clock::now())).await?;
-        total += u64::from(purged.rows);
-        if message_count == 0 && purged.rows == 0 {
+/// number of rows. Each of these three jobs stops after `budget`, and the next call continues it.
+pub async fn purge(
+    upkeep: &dyn Upkeep,
+    publisher: &dyn Publisher,
+    budget: Duration,
+) -> Result<u64> {
+    let purged = within(budget, || purge_step(upkeep, publisher)).await?;
+    let before = clock::now().plus(-REMOVE_AFTER_MS);
+    let applications = || unless_none(retry(move || upkeep.remove(PURGE_ROWS, before)));
+    let removed = within(budget, applications).await?;
+    let before = clock::now().plus(-KEEP_KEYS_MS);
+    let old = || unless_none(retry(move || upkeep.remove_old(PURGE_ROWS, before)));
+    Ok(purged + removed + within(budget, old).await?)
+}
+
+/// Returns the number of purged rows, or `None` if no work was left.
+async fn purge_step(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<Option<u32>> {
+    let next = retry(|| upkeep.to_purge(PURGE_ROWS)).await?;
+    // Publish the index command first. The indexer removes these messages, because their chat is
+    // deleted. Once they are purged, `to_purge` does not return them again, so a crash in between
+    // would leave them in the index.
+    let removed = next.messages.iter().copied().map(RowToIndex::removed);
+    index::request_bulk(publisher, removed.collect()).await?;
+    let purged = retry(|| upkeep.purge(&next, PURGE_ROWS, clock::now())).await?;
+    Ok((purged.rows > 0 || !next.steps.is_empty()).then_some(purged.rows))
+}
+
+async fn unless_none(rows: impl Future<Output = Result<u32>>) -> Result<Option<u32>> {
+    Ok(Some(rows.await?).filter(|rows| *rows > 0))
+}
+
+/// Repeats `step` until it returns `None` or `budget` is used up. Returns the sum of its rows.
+async fn within<F>(budget: Duration, step: impl Fn() -> F) -> Result<u64>
+where
+    F: Future<Output = Result<Option<u32>>>,
+{
+    let (started, mut total) = (Instant::now(), 0);
+    while let Some(rows) = step().await? {
+        total += u64::from(rows);
+        if started.elapsed() >= budget {
             break;
         }
     }
-    loop {
-        let before = clock::now().plus(-REMOVE_AFTER_MS);
-        let removed = retry(|| upkeep.remove(PURGE_ROWS, before)).await?;
-        if removed == 0 {
-            break;
-        }
-        total += u64::from(removed);
-    }
-    loop {
-        let before = clock::now().plus(-KEEP_KEYS_MS);
-        let removed = retry(|| upkeep.remove_old(PURGE_ROWS, before)).await?;
-        if removed == 0 {
-            return Ok(total);
-        }
-        total += u64::from(removed);
-    }
+    Ok(total)
 }
 
 /// Compares every count with the rows themselves. With `repair`, corrects each wrong count.
@@ -100,5 +111,16 @@ pub async fn audit(upkeep: &dyn Upkeep, repair: bool) -> Result<(u64, Vec<Drift>
             Some(next) => after = Some(next),
             None => return Ok((checked, drifts)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_job_without_end_takes_one_step_beyond_its_budget() {
+        let rows = within(Duration::ZERO, || async { Ok(Some(7)) }).await;
+        assert_eq!(rows.unwrap(), 7);
     }
 }

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey};
-use model::{Gap, MessageKey, Millis, Scope};
+use model::{ChatKey, Gap, MessageKey, Millis, Scope};
 
 /// Maintains counts, deleted rows and the ledger of gaps. Every method may run in any number of
 /// processes at once and may be repeated after a crash.
@@ -12,14 +12,14 @@ pub trait Upkeep: Send + Sync {
     /// Folds up to `limit` ledger rows into the counts and returns how many; 0 when there was
     /// nothing to fold.
     async fn fold(&self, limit: u32) -> Result<u32>;
-    /// Up to `limit` messages that are still live although their chat is deleted, for `purge`.
-    /// Publish an index command for them before they are purged: afterwards this method does not
-    /// return them any more.
-    async fn to_purge(&self, limit: u32) -> Result<Vec<MessageKey>>;
-    /// Marks rows as deleted and clears their contents: those of `messages` that are still live,
-    /// and live chats of deleted applications, up to `limit` rows in all. All `messages` must
-    /// belong to deleted chats. When `to_purge` was empty and this purges nothing, no work is left.
-    async fn purge(&self, messages: &[MessageKey], limit: u32, now: Millis) -> Result<Purged>;
+    /// Looks at the next `limit` rows of deleted chats, for `purge`. Publish an index command for
+    /// the messages before they are purged: afterwards this method does not return them any more. A
+    /// message that is stored after the purge of its chat has ended is found after the next `fold`.
+    async fn to_purge(&self, limit: u32) -> Result<ToPurge>;
+    /// Marks rows as deleted and clears their contents: the messages in `next` that are still live,
+    /// and live chats of deleted applications, up to `limit` rows in all. When `next` has no steps
+    /// and this purges nothing, no work is left.
+    async fn purge(&self, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged>;
     /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns
     /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;
@@ -55,6 +55,23 @@ pub trait Upkeep: Send + Sync {
     async fn explain(&self, explanations: &[Explanation]) -> Result<()>;
     /// Removes numbers from gaps if they were stored after all; returns how many numbers.
     async fn trim_gaps(&self) -> Result<u64>;
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ToPurge {
+    /// Live, although their chats are deleted.
+    pub messages: Vec<MessageKey>,
+    pub steps: Vec<PurgeStep>,
+}
+
+/// How far the purge of a chat has come once the messages are purged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PurgeStep {
+    pub chat: ChatKey,
+    /// Changes when the purge starts again.
+    pub mark: u64,
+    /// The last number that was looked at. `None`: the purge has ended.
+    pub through: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

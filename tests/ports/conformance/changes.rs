@@ -73,8 +73,8 @@ pub(crate) async fn each_change_has_the_next_position(store: Store) {
     }
 
     // The deletion of a chat stands for its messages.
-    let messages = retry(|| store.upkeep.to_purge(1_000)).await;
-    retry(|| store.upkeep.purge(&messages, 1_000, NOW.plus(9))).await;
+    let next = retry(|| store.upkeep.to_purge(1_000)).await;
+    retry(|| store.upkeep.purge(&next, 1_000, NOW.plus(9))).await;
     assert_eq!(last_change(&tenant).await, logged[5].id);
 }
 

@@ -129,6 +129,8 @@ macro_rules! promises_of_the_store {
             a_purge_does_not_change_the_index_writes_of_its_messages,
             a_purge_with_a_low_limit_reaches_every_deleted_chat,
             a_message_stored_after_a_purge_is_purged_by_the_next_one,
+            a_purge_reads_each_row_once_and_nothing_of_purged_chats,
+            a_message_that_is_stored_behind_the_cursor_is_purged,
             a_purge_includes_every_chat_of_a_deleted_application,
             concurrent_purges_purge_each_message_once,
             a_removed_application_leaves_only_its_tombstone,

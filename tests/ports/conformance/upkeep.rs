@@ -58,23 +58,21 @@ async fn write_ledger(tenant: &Tenant, entries: &[LedgerEntry]) {
     retry(|| tenant.store.writer.apply(&no_keys, &plan)).await;
 }
 
-async fn purge(store: &Store, limit: u32) -> Purged {
-    let messages = retry(|| store.upkeep.to_purge(limit)).await;
-    retry(|| store.upkeep.purge(&messages, limit, NOW.plus(7))).await
+/// `None` if no work was left.
+async fn purge(store: &Store, limit: u32) -> Option<Purged> {
+    let next = retry(|| store.upkeep.to_purge(limit)).await;
+    let purged = retry(|| store.upkeep.purge(&next, limit, NOW.plus(7))).await;
+    (purged != Purged::default() || !next.steps.is_empty()).then_some(purged)
 }
 
 /// Purges until nothing is left, and returns the keys of the purged messages.
 async fn purge_all(store: &Store, limit: u32) -> Vec<MessageKey> {
     let mut keys = Vec::new();
-    loop {
-        let purged = purge(store, limit).await;
+    while let Some(purged) = purge(store, limit).await {
         assert!(purged.rows <= limit, "at most {limit}: {purged:?}");
-        if purged.rows == 0 {
-            assert_eq!(purged, Purged::default());
-            return keys;
-        }
         keys.extend(purged.messages);
     }
+    keys
 }
 
 pub(crate) async fn counts_are_right_before_and_after_a_fold(store: Store) {

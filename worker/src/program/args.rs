@@ -32,7 +32,7 @@ pub(crate) enum Command {
     Migrate(MigrateArguments),
     /// Declare exchanges and queues, create an empty search index.
     Topology(TopologyArguments),
-    /// Fold counts, purge deleted data and explain gaps, until nothing is left to do.
+    /// Fold counts, purge deleted data and explain gaps. A long purge takes several passes.
     Reconcile(ReconcileArguments),
     /// Recount everything, and compare the search index with the database; exit code 1 if anything
     /// differs.

@@ -1,5 +1,5 @@
-//! `chat-worker reconcile`: folds counts, purges deleted data and old changes, and explains gaps,
-//! until nothing is left to do. Any number of these processes can run concurrently, and any of them
+//! `chat-worker reconcile`: folds counts, purges deleted data and old changes, and explains gaps.
+//! Any number of these processes can run concurrently, and any of them
 //! can be killed at any time.
 
 use crate::args::ReconcileArguments;
@@ -8,14 +8,19 @@ use anyhow::Result;
 use model::clock;
 use ops::{counts, gaps, journal, live};
 use process::shutdown;
+use std::time::Duration;
 use telemetry::metrics;
+
+/// Quotas need the next fold, so a long purge is left to later passes. They run once a minute.
+const PURGE_BUDGET: Duration = Duration::from_secs(30);
 
 pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) -> Result<()> {
     let stop = shutdown::on_signal()?;
+    let budget = arguments.every.unwrap_or(PURGE_BUDGET).min(PURGE_BUDGET);
     loop {
         let result = tokio::select! {
             () = stop.cancelled() => return Ok(()),
-            result = pass(cluster) => result,
+            result = pass(cluster, budget) => result,
         };
         cluster.identity().check_unchanged()?;
         match (&result, arguments.every) {
@@ -38,14 +43,14 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
 }
 
 /// Runs one pass, and returns a one-line summary.
-async fn pass(cluster: &Cluster) -> Result<String> {
+async fn pass(cluster: &Cluster, budget: Duration) -> Result<String> {
     cluster.store.system_id().await?;
     let ports = &cluster.worker_ports;
     let folded = counts::fold(&*ports.store).await?;
     // Folding needs only the database. Purging also publishes commands that remove rows from the
     // search index.
     cluster.queue.check().await?;
-    let purged = counts::purge(&*ports.store, &*ports.publisher).await?;
+    let purged = counts::purge(&*ports.store, &*ports.publisher, budget).await?;
     let now = clock::now();
     let gaps = if journal::is_database_complete(ports.journal.as_ref(), now).await? {
         gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?

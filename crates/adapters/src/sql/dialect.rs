@@ -27,6 +27,8 @@ pub(super) struct Dialect {
     pub(super) or_add_to_count: &'static str,
     /// The same for an INSERT into `feeds` and its column `last`.
     pub(super) or_add_to_last: &'static str,
+    /// Appended to an INSERT into `purges`: replaces a row that exists.
+    pub(super) or_restart_purge: &'static str,
     /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter
     /// limits how many it deletes.
     pub(super) delete_some: fn(table: &str, primary_key: &str, condition: &str) -> String,

@@ -1,12 +1,12 @@
 //! Folds ledger rows into `counts`, with few statements however many counts change.
 
-use super::Tx;
 use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES};
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
+use super::{Tx, purge_cursors};
 use model::AppId;
 use model::error::Result;
 use model::rows::{Count, CountKey};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Ledger rows deleted by one statement.
 const ROWS_PER_DELETE: usize = 512;
@@ -26,11 +26,17 @@ pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
     let rows = tx.fetch_all(sql, limit).await?;
     let mut ids: Vec<i64> = Vec::with_capacity(rows.len());
     let mut sums: BTreeMap<CountKey, Count> = BTreeMap::new();
+    let mut with_new_messages = BTreeSet::new();
     for row in &rows {
         let mut row = ColumnReader::over(row);
         ids.push(row.get()?);
-        let change = row.n_and_bytes()?;
-        *sums.entry(counted(&mut row)?).or_default() += change;
+        let (change, key) = (row.n_and_bytes()?, counted(&mut row)?);
+        *sums.entry(key).or_default() += change;
+        if let CountKey::MessagesOf(chat) = key
+            && change.n > 0
+        {
+            with_new_messages.insert(chat);
+        }
     }
     sums.retain(|_, sum| *sum != Count::default());
     // Sorted by key, so that concurrent folds lock rows in the same order.
@@ -38,6 +44,7 @@ pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
     add_to_counts(tx, &sums).await?;
     remove_zeros(tx, &sums).await?;
     delete_entries(tx, &ids).await?;
+    purge_cursors::start_if_deleted(tx, with_new_messages).await?;
     Ok(u32::try_from(ids.len()).expect("at most `limit` rows were read"))
 }
 
@@ -67,7 +74,7 @@ fn totals(sums: &[(CountKey, Count)]) -> BTreeMap<CountKey, Count> {
     totals
 }
 
-/// Deletes counts that have become 0, because purging searches for deleted chats that still have a
+/// Deletes counts that have become 0, because an application is removed only when no chat has a
 /// count. `add_to_counts` has locked these rows, so no other transaction changes them.
 pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Result<()> {
     for keys in select_chunks(sums.iter().map(|(key, _)| *key)) {

@@ -67,6 +67,7 @@ static MYSQL: Dialect = Dialect {
     // MariaDB does not support an alias for the new row, hence VALUES().
     or_add_to_count: " ON DUPLICATE KEY UPDATE n = n + VALUES(n), bytes = bytes + VALUES(bytes)",
     or_add_to_last: " ON DUPLICATE KEY UPDATE last = last + VALUES(last)",
+    or_restart_purge: " ON DUPLICATE KEY UPDATE purged_through = 0, mark = VALUES(mark)",
     delete_some: |table, _, condition| format!("DELETE FROM {table} WHERE {condition} LIMIT ?"),
     classify: errors::classify,
     classify_commit: errors::classify_commit,

@@ -6,11 +6,11 @@ use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::writer::write_ledger;
-use super::{SqlStore, Tx};
+use super::{Tx, purge_cursors};
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry};
 use model::{AppId, ChatKey, MessageKey, Millis, Number};
-use ports::Purged;
+use ports::{Purged, ToPurge};
 use std::collections::{BTreeMap, BTreeSet};
 
 const BY_APP: &str = "app_id = ?";
@@ -21,9 +21,10 @@ const BY_SCOPE: &str = "scope >= ? AND scope < ?";
 /// Every table with rows that belong to an application, except `applications`: name, primary key,
 /// and the condition that selects these rows. `remove` empties them in this order, and finds the
 /// application by its rows in the last two.
-const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 15] = [
+const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 16] = [
     ("preconditions", "app_id, chat_number, rev", BY_APP),
     ("messages", "app_id, chat_number, number", BY_APP),
+    ("purges", "app_id, chat_number", BY_APP),
     ("members", "app_id, user, chat_number", BY_APP),
     ("chat_keys", "uid", BY_APP),
     ("counts", "kind, app_id, chat_number", BY_COUNTED),
@@ -39,59 +40,6 @@ const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 15] = [
     ("api_keys", "key_id", BY_APP),
 ];
 
-impl SqlStore {
-    /// Deleted chats that still have live messages. Counts are exact, so each of them has a row in
-    /// `counts` or `count_ledger`. A chat that was purged but not folded yet has one too, hence the
-    /// check for live messages.
-    pub(super) async fn deleted_chats_with_messages(
-        &self,
-        limit: u32,
-    ) -> Result<BTreeSet<ChatKey>> {
-        let join = self.backend.dialect.join_in_order;
-        let same_chat = "c.app_id = k.app_id AND c.number = k.chat_number";
-        let condition = format!("c.state = {DELETED} AND k.kind = {KIND_MESSAGES}");
-        let live = |app: &str, chat: &str| {
-            format!(
-                "EXISTS (SELECT 1 FROM messages m WHERE m.app_id = {app} AND m.chat_number = {chat} \
-                 AND m.state = {LIVE} AND m.uid IS NOT NULL)"
-            )
-        };
-        // Each join starts from the smaller table: there are more counts than deleted chats, but
-        // fewer ledger rows. EXISTS refers to the table that is joined last, so that it is not
-        // evaluated for every deleted chat.
-        let statements = [
-            format!(
-                "SELECT DISTINCT c.app_id, c.number FROM chats c {join} counts k ON {same_chat} \
-                 WHERE {condition} AND {} LIMIT ?",
-                live("k.app_id", "k.chat_number")
-            ),
-            format!(
-                "SELECT DISTINCT c.app_id, c.number FROM count_ledger k {join} chats c ON {same_chat} \
-                 WHERE {condition} AND {} LIMIT ?",
-                live("c.app_id", "c.number")
-            ),
-        ];
-        let mut chats = BTreeSet::new();
-        for sql in statements {
-            for row in &self.fetch_all(sql, limit).await? {
-                chats.insert(ColumnReader::over(row).chat_key()?);
-            }
-        }
-        Ok(chats)
-    }
-
-    pub(super) async fn live_messages(&self, chat: ChatKey, limit: u32) -> Result<Vec<MessageKey>> {
-        let sql = format!(
-            "SELECT app_id, chat_number, number FROM messages \
-             WHERE app_id = ? AND chat_number = ? AND state = {LIVE} AND uid IS NOT NULL ORDER BY number LIMIT ?"
-        );
-        let rows = self.fetch_all(sql, (chat, limit)).await?;
-        rows.iter()
-            .map(|row| ColumnReader::over(row).message_key())
-            .collect()
-    }
-}
-
 /// Selects live chats of deleted applications. The join order is fixed, because there are many live
 /// chats and this runs every second.
 pub(super) fn orphans_sql(join: &str) -> String {
@@ -101,16 +49,12 @@ pub(super) fn orphans_sql(join: &str) -> String {
     )
 }
 
-/// Purges the live chats of deleted applications, then `messages`. The messages of the chats purged
-/// here follow in a later call, after `to_purge` has found them.
-pub(super) async fn purge(
-    tx: &mut Tx,
-    messages: &[MessageKey],
-    limit: u32,
-    now: Millis,
-) -> Result<Purged> {
+/// Purges the live chats of deleted applications, then the messages in `next`. The messages of the
+/// chats purged here follow in a later call, after `to_purge` has found them.
+pub(super) async fn purge(tx: &mut Tx, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged> {
+    let ToPurge { messages, steps } = next;
     let mut chats: BTreeMap<ChatKey, Vec<Number>> = BTreeMap::new();
-    for message in messages.iter().take(limit as usize) {
+    for message in messages {
         chats.entry(message.chat).or_default().push(message.number);
     }
     let requested = u32::try_from(messages.len()).unwrap_or(limit);
@@ -123,6 +67,7 @@ pub(super) async fn purge(
         purged.rows += u32::try_from(messages.len()).expect("at most `limit` were requested");
         purged.messages.extend(messages);
     }
+    purge_cursors::advance(tx, steps).await?;
     Ok(purged)
 }
 
@@ -148,18 +93,20 @@ async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
         rows.extend(tx.fetch_all(sql, &chunk).await?);
     }
     let mut purged: BTreeMap<AppId, Count> = BTreeMap::new();
+    let mut deleted = BTreeSet::new();
     for row in &rows {
         let mut row = ColumnReader::over(row);
-        let (app, number): (AppId, i64) = (row.app()?, row.get()?);
-        let count = row.n_and_bytes()?;
+        let (chat, count) = (row.chat_key()?, row.n_and_bytes()?);
         let sql = format!(
             "UPDATE chats SET state = {DELETED}, {}, rev = rev + 1, updated_at = ? \
              WHERE app_id = ? AND number = ?",
             CHAT_TEXTS.cleared()
         );
-        tx.run(sql, (now, app, number)).await?;
-        *purged.entry(app).or_default() += count;
+        tx.run(sql, (now, chat)).await?;
+        *purged.entry(chat.app).or_default() += count;
+        deleted.insert(chat);
     }
+    purge_cursors::start(tx, &deleted).await?;
     let entry = |(app, purged): (AppId, Count)| LedgerEntry {
         counted: CountKey::ChatsOf(app),
         change: Count::default() - purged,

@@ -13,8 +13,8 @@ use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey};
-use model::{AppId, MessageKey, Millis, Scope};
-use ports::{Audit, Drift, Explanation, Purged, Upkeep, Watermark};
+use model::{AppId, Millis, Scope};
+use ports::{Audit, Drift, Explanation, Purged, ToPurge, Upkeep, Watermark};
 use sqlx::any::AnyRow;
 
 #[async_trait]
@@ -23,27 +23,19 @@ impl Upkeep for SqlStore {
         self.write(async |tx| fold(tx, limit).await).await
     }
 
-    async fn to_purge(&self, limit: u32) -> Result<Vec<MessageKey>> {
-        let mut messages = Vec::new();
-        for chat in self.deleted_chats_with_messages(limit).await? {
-            let left = limit.saturating_sub(u32::try_from(messages.len()).unwrap_or(limit));
-            if left == 0 {
-                break;
-            }
-            messages.extend(self.live_messages(chat, left).await?);
-        }
-        Ok(messages)
+    async fn to_purge(&self, limit: u32) -> Result<ToPurge> {
+        self.next_purge_steps(limit).await
     }
 
-    async fn purge(&self, messages: &[MessageKey], limit: u32, now: Millis) -> Result<Purged> {
+    async fn purge(&self, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged> {
         // Usually there is nothing to purge. This is checked outside a write transaction, so that
         // writers are not blocked.
         let join = self.backend.dialect.join_in_order;
         let orphans = self.fetch_all(orphans_sql(join), 1_i64).await?;
-        if orphans.is_empty() && messages.is_empty() {
+        if orphans.is_empty() && next.steps.is_empty() {
             return Ok(Purged::default());
         }
-        self.write(async |tx| purge(tx, messages, limit, now).await)
+        self.write(async |tx| purge(tx, next, limit, now).await)
             .await
     }
 

@@ -12,11 +12,11 @@ use super::keys::{CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
-use super::{SqlQuery, SqlStore, Tx};
+use super::{SqlQuery, SqlStore, Tx, purge_cursors};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ExistingRows, Keys, LedgerEntry, Plan, Precondition};
-use model::{MessageKey, Scope};
+use model::{MessageKey, Scope, State};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -193,6 +193,9 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         tx.run(sql, chunk).await?;
     }
     write_ledger(tx, ledger).await?;
+    let chats = new_chats.iter().chain(changed_chats);
+    let deleted = chats.filter(|row| row.state == State::Deleted);
+    purge_cursors::start(tx, &deleted.map(|row| row.key).collect()).await?;
     log_changes(tx, changes).await
 }
 

@@ -88,10 +88,50 @@ pub(crate) async fn a_message_stored_after_a_purge_is_purged_by_the_next_one(sto
     purge_all(&store, 10).await;
     tenant.create_messages(1, [2]).await;
     assert_eq!(tenant.read(1, 2).await, Lookup::Deleted);
+    store.fold().await;
     assert!(purge_all(&store, 10).await.contains(&tenant.message(1, 2)));
     store.fold().await;
     assert!(!purge_all(&store, 10).await.contains(&tenant.message(1, 2)));
     assert_eq!(drifts(&tenant).await.0, []);
+}
+
+pub(crate) async fn a_purge_reads_each_row_once_and_nothing_of_purged_chats(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    tenant.create_messages(1, 1..=35).await;
+    tenant.delete_messages(1, 1, 1..=25).await;
+    store.fold().await;
+    tenant.execute([delete_chat(tenant.chat(1), 99)]).await;
+    let mut steps = Vec::new();
+    for _ in 0..6 {
+        let next = retry(|| store.upkeep.to_purge(10)).await;
+        steps.extend(
+            next.steps
+                .iter()
+                .map(|step| (step.through, next.messages.len())),
+        );
+        retry(|| store.upkeep.purge(&next, 10, NOW)).await;
+        store.fold().await;
+    }
+    let pages = [(10, 0), (20, 0), (30, 5), (35, 5)].map(|(through, live)| (Some(through), live));
+    assert_eq!(steps, [&pages[..], &[(None, 0)]].concat());
+}
+
+pub(crate) async fn a_message_that_is_stored_behind_the_cursor_is_purged(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    tenant.create_messages(1, [5, 6]).await;
+    store.fold().await;
+    tenant.execute([delete_chat(tenant.chat(1), 1)]).await;
+    purge(&store, 10).await;
+    tenant.create_messages(1, [1]).await;
+    let purged = purge(&store, 10).await.expect("a message is live");
+    assert_eq!(purged.messages, [tenant.message(1, 1)]);
+    // This one is stored and folded between the two halves of the last step.
+    let last = retry(|| store.upkeep.to_purge(10)).await;
+    assert_eq!(last.steps[0].through, None);
+    tenant.create_messages(1, [2]).await;
+    store.fold().await;
+    retry(|| store.upkeep.purge(&last, 10, NOW)).await;
+    assert_eq!(purge_all(&store, 10).await, [tenant.message(1, 2)]);
 }
 
 pub(crate) async fn a_purge_includes_every_chat_of_a_deleted_application(store: Store) {
@@ -304,6 +344,7 @@ pub(crate) async fn counts_are_exact_after_concurrent_deletes_purges_and_folds(s
     for task in join_all(writers.into_iter().chain(maintenance)).await {
         task.expect("no task panics");
     }
+    store.fold().await;
     purge_all(&store, 100).await;
     assert_eq!(drifts(&tenant).await.0, []);
     assert_eq!(tenant.chats_count().await, 2);

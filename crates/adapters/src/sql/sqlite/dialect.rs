@@ -16,6 +16,8 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
     or_add_to_count: " ON CONFLICT (kind, app_id, chat_number) \
                       DO UPDATE SET n = n + excluded.n, bytes = bytes + excluded.bytes",
     or_add_to_last: " ON CONFLICT (app_id) DO UPDATE SET last = last + excluded.last",
+    or_restart_purge: " ON CONFLICT (app_id, chat_number) \
+                       DO UPDATE SET purged_through = 0, mark = excluded.mark",
     // DELETE has a LIMIT only if SQLite was compiled with it:
     // https://www.sqlite.org/lang_delete.html
     delete_some: |table, primary_key, condition| {

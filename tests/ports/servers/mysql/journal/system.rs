@@ -22,12 +22,13 @@ use std::sync::Arc;
 use testkit::memory_search::MemorySearch;
 
 /// The tables that these tests change.
-const TABLES: [&str; 14] = [
+const TABLES: [&str; 15] = [
     "applications",
     "api_keys",
     "chats",
     "messages",
     "preconditions",
+    "purges",
     "count_ledger",
     "feeds",
     "changes",
