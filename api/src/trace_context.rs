@@ -2,6 +2,7 @@
 //! ones.
 
 use http::{HeaderMap, HeaderName};
+use std::fmt::{self, Write};
 
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 pub(crate) const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
@@ -16,7 +17,7 @@ pub(crate) fn request_id(headers: &HeaderMap, new: u128) -> String {
         visible && (1..=128).contains(&text.len())
     };
     sent.filter(is_valid)
-        .map_or_else(|| format!("{new:032x}"), str::to_owned)
+        .map_or_else(|| sized(32, format_args!("{new:032x}")), str::to_owned)
 }
 
 /// The caller's `traceparent` header, if it is valid
@@ -29,9 +30,16 @@ pub(crate) fn caller_traceparent(headers: &HeaderMap) -> Option<&str> {
 /// Continues the caller's trace with the span `span`, or starts the trace `trace`.
 pub(crate) fn new_traceparent(caller: Option<&str>, trace: u128, span: u64) -> String {
     match caller.and_then(trace_and_flags) {
-        Some((trace, flags)) => format!("00-{trace}-{span:016x}-{flags}"),
-        None => format!("00-{trace:032x}-{span:016x}-00"),
+        Some((trace, flags)) => sized(55, format_args!("00-{trace}-{span:016x}-{flags}")),
+        None => sized(55, format_args!("00-{trace:032x}-{span:016x}-00")),
     }
+}
+
+/// Like `format!`, which would allocate several times for each request.
+fn sized(bytes: usize, text: fmt::Arguments<'_>) -> String {
+    let mut formatted = String::with_capacity(bytes);
+    formatted.write_fmt(text).expect("a String takes any text");
+    formatted
 }
 
 fn trace_and_flags(text: &str) -> Option<(&str, &str)> {

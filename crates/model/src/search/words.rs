@@ -11,6 +11,8 @@ use unicode_normalization::char::{compose, is_combining_mark};
 /// Longer tokens are cut, in messages and in queries alike, so that they still match.
 /// It is below 255, where Elasticsearch's `whitespace` tokenizer starts to split words.
 const MAX_TOKEN_CHARACTERS: usize = 100;
+/// Most tokens fit into this, so they are allocated only once.
+const USUAL_TOKEN_BYTES: usize = 16;
 
 /// The maximum length of the result of `words`. Text within the limits of `Content` stays below it,
 /// unless folding expands each of its characters to many letters; then the end of the text is not
@@ -90,7 +92,7 @@ pub fn words(text: &str) -> String {
 
 /// The tokens of a text without extras.
 pub(super) fn split(text: &str) -> Vec<Token> {
-    let mut tokens: Vec<Token> = Vec::new();
+    let mut tokens: Vec<Token> = Vec::with_capacity(text.len() / 4);
     let mut before = Before::Gap;
     for (start, original) in text.char_indices() {
         let end = start + original.len_utf8();
@@ -114,8 +116,10 @@ pub(super) fn split(text: &str) -> Vec<Token> {
                     token.range.end = end;
                 }
                 _ => {
+                    let mut text = String::with_capacity(USUAL_TOKEN_BYTES);
+                    text.push(c);
                     tokens.push(Token {
-                        text: c.into(),
+                        text,
                         range: start..end,
                         before,
                     });
