@@ -47,16 +47,8 @@ impl Event {
 
     /// About how much memory the event needs, in bytes.
     pub(super) fn size(&self) -> usize {
-        let (text, metadata) = match &self.object.object {
-            ChangedObject::Message(message) => (message.content.as_str().len(), &message.metadata),
-            ChangedObject::Chat(chat) => (0, &chat.metadata),
-            ChangedObject::Deleted(_) | ChangedObject::Member { .. } => (0, &None),
-        };
-        let metadata = metadata
-            .as_ref()
-            .map_or(0, |metadata| metadata.as_str().len());
-        // Once as an object, and once as JSON.
-        1_000 + 2 * (text + metadata)
+        // Once as an object, and once as JSON, which can be six times as long as the text.
+        1_000 + 2 * self.data().as_str().len()
     }
 }
 

@@ -586,3 +586,9 @@ async fn the_window_and_each_answer_are_limited() {
     assert!(window.after(id(1_999, 1)).is_none());
     assert!(window.after(id(2_000, 1)).unwrap().events.is_empty());
 }
+
+#[test]
+fn the_size_of_an_event_includes_the_escapes_in_its_json() {
+    let object = EventObject::new(message(1, &format!("x{}", "\u{1}".repeat(9_000))));
+    assert!(Event::new(id(1, 1), ChangeKind::Created, object).size() > 7 * 9_000);
+}
