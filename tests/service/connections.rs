@@ -230,7 +230,7 @@ async fn idle_connections_are_closed_after_the_idle_timeout(protocol: Protocol) 
 
 async fn a_client_that_reads_hardly_anything_is_disconnected(protocol: Protocol) {
     let server = start_server_with(ServeLimits {
-        write_timeout: Duration::from_millis(750),
+        write_timeout: Duration::from_millis(1_200),
         ..ServeLimits::connections(1)
     })
     .await;
@@ -243,13 +243,13 @@ async fn a_client_that_reads_hardly_anything_is_disconnected(protocol: Protocol)
             while client.write_all(requests.as_bytes()).await.is_ok() {}
         }
         Protocol::Http2 => {
-            // It reads its socket and answers pings, but opens its window for 2 KB a second.
+            // It reads its socket and answers pings, but opens its window for 1 KB a second.
             let mut peer = Peer::connect(&server, protocol).await;
             let request = Request::get("http://localhost/openapi.json");
             let response = peer.begin(request, Body::empty()).await.await.unwrap();
             let mut body = response.into_body();
             while body.frame().await.expect("the response is cut").is_ok() {
-                tokio::time::sleep(Duration::from_millis(500)).await;
+                tokio::time::sleep(Duration::from_secs(1)).await;
             }
             peer.expect_closed().await;
         }

@@ -62,8 +62,8 @@ pub struct ServeLimits {
     pub header_timeout: Duration,
     /// How long a connection may be idle, before its first request or between two.
     pub idle_timeout: Duration,
-    /// How long a client may read nothing while there is something to send, or how far it may fall
-    /// behind 8 KiB a second.
+    /// How long a client may read nothing while there is something to send, and by how much a
+    /// response may be later than it would be at 2 KiB a second.
     pub write_timeout: Duration,
 }
 
@@ -238,7 +238,7 @@ impl Connections {
             let write_timeout =
                 limits.write_timeout * (1 + u32::from(is_closing && open.has_requests()));
             if open.has_timed_out(limits.header_timeout, limits.idle_timeout)
-                || open.unsent.behind() >= write_timeout
+                || open.unsent.lag() >= write_timeout
             {
                 close(entry);
             }

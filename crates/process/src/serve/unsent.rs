@@ -10,8 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A client that reads more slowly falls behind.
-const MIN_BYTES_PER_SECOND: f64 = 8_192.0;
+/// A part that is read more slowly falls behind. The rate is low, because all responses of an
+/// HTTP/2 connection share its bandwidth, and end with it.
+const MIN_BYTES_PER_SECOND: f64 = 2_048.0;
 
 /// The parts that one connection has not sent completely. Clones share them.
 #[derive(Clone, Default)]
@@ -37,7 +38,7 @@ impl Unsent {
     }
 
     /// How far the slowest part is behind the lowest rate.
-    pub(super) fn behind(&self) -> Duration {
+    pub(super) fn lag(&self) -> Duration {
         let oldest = self.0.lock().due.values().min().copied();
         oldest.map_or(Duration::ZERO, |oldest| oldest.elapsed())
     }
@@ -80,15 +81,15 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_client_below_the_lowest_rate_falls_behind() {
-        for (per_second, behind) in [(0, 10), (4_096, 5), (8_192, 0), (50_000, 0)] {
+    async fn only_a_client_below_the_lowest_rate_falls_lag() {
+        for (per_second, behind) in [(0, 10), (1_024, 5), (2_048, 0), (50_000, 0)] {
             let unsent = Unsent::default();
             let mut part = unsent.watch(vec![0; 1 << 20].into());
             for _ in 0..10 {
                 tokio::time::advance(Duration::from_secs(1)).await;
                 part.advance(per_second);
             }
-            assert_eq!(unsent.behind(), Duration::from_secs(behind));
+            assert_eq!(unsent.lag(), Duration::from_secs(behind));
         }
     }
 }
