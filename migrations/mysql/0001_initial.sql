@@ -98,8 +98,8 @@ CREATE TABLE IF NOT EXISTS preconditions (
     KEY preconditions_by_age (checked_at)
 ) ENGINE = InnoDB;
 
--- Deleted chats that may still have live messages. Those up to the number purged_through are purged. mark is random, and
--- changes whenever the purge has to start again.
+-- Deleted chats that may still have live messages. The purge continues after the message purged_through. mark is
+-- random, and changes whenever the purge has to start again.
 CREATE TABLE IF NOT EXISTS purges (
     app_id BIGINT NOT NULL,
     chat_number BIGINT NOT NULL,
@@ -111,7 +111,7 @@ CREATE TABLE IF NOT EXISTS purges (
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
--- no rows in count_ledger. Nor has kind 3, the members of a chat.
+-- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE IF NOT EXISTS counts (
     kind SMALLINT NOT NULL,
     app_id BIGINT NOT NULL,

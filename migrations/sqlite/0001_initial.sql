@@ -93,8 +93,8 @@ CREATE TABLE preconditions (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX preconditions_by_age ON preconditions (checked_at);
 
--- Deleted chats that may still have live messages. Those up to the number purged_through are purged. mark is random, and
--- changes whenever the purge has to start again.
+-- Deleted chats that may still have live messages. The purge continues after the message purged_through. mark is
+-- random, and changes whenever the purge has to start again.
 CREATE TABLE purges (
     app_id INTEGER NOT NULL,
     chat_number INTEGER NOT NULL,
@@ -106,7 +106,7 @@ CREATE TABLE purges (
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
--- no rows in count_ledger. Nor has kind 3, the members of a chat.
+-- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE counts (
     kind INTEGER NOT NULL,
     app_id INTEGER NOT NULL,

@@ -53,13 +53,13 @@ pub async fn purge(
     publisher: &dyn Publisher,
     budget: Duration,
 ) -> Result<u64> {
-    let purged = within(budget, || purge_step(upkeep, publisher)).await?;
+    let purged = repeat_within(budget, || purge_step(upkeep, publisher)).await?;
     let before = clock::now().plus(-REMOVE_AFTER_MS);
-    let applications = || unless_none(retry(move || upkeep.remove(PURGE_ROWS, before)));
-    let removed = within(budget, applications).await?;
+    let applications = || none_if_zero(retry(move || upkeep.remove(PURGE_ROWS, before)));
+    let removed = repeat_within(budget, applications).await?;
     let before = clock::now().plus(-KEEP_KEYS_MS);
-    let old = || unless_none(retry(move || upkeep.remove_old(PURGE_ROWS, before)));
-    Ok(purged + removed + within(budget, old).await?)
+    let old = || none_if_zero(retry(move || upkeep.remove_old(PURGE_ROWS, before)));
+    Ok(purged + removed + repeat_within(budget, old).await?)
 }
 
 /// Returns the number of purged rows, or `None` if no work was left.
@@ -74,12 +74,12 @@ async fn purge_step(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<Op
     Ok((purged.rows > 0 || !next.steps.is_empty()).then_some(purged.rows))
 }
 
-async fn unless_none(rows: impl Future<Output = Result<u32>>) -> Result<Option<u32>> {
+async fn none_if_zero(rows: impl Future<Output = Result<u32>>) -> Result<Option<u32>> {
     Ok(Some(rows.await?).filter(|rows| *rows > 0))
 }
 
 /// Repeats `step` until it returns `None` or `budget` is used up. Returns the sum of its rows.
-async fn within<F>(budget: Duration, step: impl Fn() -> F) -> Result<u64>
+async fn repeat_within<F>(budget: Duration, step: impl Fn() -> F) -> Result<u64>
 where
     F: Future<Output = Result<Option<u32>>>,
 {
@@ -93,7 +93,8 @@ where
     Ok(total)
 }
 
-/// Compares every count with the rows themselves. With `repair`, corrects each wrong count.
+/// Compares the counts of chats and messages with their rows. With `repair`, corrects each wrong
+/// count.
 pub async fn audit(upkeep: &dyn Upkeep, repair: bool) -> Result<(u64, Vec<Drift>)> {
     let (mut checked, mut drifts, mut after) = (0, Vec::new(), None);
     loop {
@@ -119,8 +120,8 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_job_without_end_takes_one_step_beyond_its_budget() {
-        let rows = within(Duration::ZERO, || async { Ok(Some(7)) }).await;
+    async fn a_job_stops_after_the_step_that_uses_up_its_budget() {
+        let rows = repeat_within(Duration::ZERO, || async { Ok(Some(7)) }).await;
         assert_eq!(rows.unwrap(), 7);
     }
 }

@@ -45,6 +45,6 @@ pub use search::{
     SEARCH_TURN_TIMEOUT, Search, SearchRequest, Sort,
 };
 pub use store::Store;
-pub use upkeep::{Audit, Drift, Explanation, PurgeStep, Purged, ToPurge, Upkeep, Watermark};
+pub use upkeep::{Audit, Drift, Explanation, PurgeBatch, PurgeStep, Purged, Upkeep, Watermark};
 pub use webhooks::{LeasedWebhook, WebhookClient, WebhookFailure, WebhookRequest, Webhooks};
 pub use writing::{Block, BlockRequest, Planner, Sequences, UnusedNumbers, Writer};

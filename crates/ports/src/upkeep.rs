@@ -15,11 +15,11 @@ pub trait Upkeep: Send + Sync {
     /// Looks at the next `limit` rows of deleted chats, for `purge`. Publish an index command for
     /// the messages before they are purged: afterwards this method does not return them any more. A
     /// message that is stored after the purge of its chat has ended is found after the next `fold`.
-    async fn to_purge(&self, limit: u32) -> Result<ToPurge>;
+    async fn to_purge(&self, limit: u32) -> Result<PurgeBatch>;
     /// Marks rows as deleted and clears their contents: the messages in `next` that are still live,
     /// and live chats of deleted applications, up to `limit` rows in all. When `next` has no steps
-    /// and this purges nothing, no work is left.
-    async fn purge(&self, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged>;
+    /// and this purges nothing, no work is left until the next `fold`.
+    async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged>;
     /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns
     /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;
@@ -58,7 +58,7 @@ pub trait Upkeep: Send + Sync {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ToPurge {
+pub struct PurgeBatch {
     /// Live, although their chats are deleted.
     pub messages: Vec<MessageKey>,
     pub steps: Vec<PurgeStep>,

@@ -131,6 +131,7 @@ macro_rules! promises_of_the_store {
             a_message_stored_after_a_purge_is_purged_by_the_next_one,
             a_purge_reads_each_row_once_and_nothing_of_purged_chats,
             a_message_that_is_stored_behind_the_cursor_is_purged,
+            applications_share_each_step_of_a_purge,
             a_purge_includes_every_chat_of_a_deleted_application,
             concurrent_purges_purge_each_message_once,
             a_removed_application_leaves_only_its_tombstone,

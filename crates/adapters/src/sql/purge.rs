@@ -10,7 +10,7 @@ use super::{Tx, purge_cursors};
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry};
 use model::{AppId, ChatKey, MessageKey, Millis, Number};
-use ports::{Purged, ToPurge};
+use ports::{PurgeBatch, Purged};
 use std::collections::{BTreeMap, BTreeSet};
 
 const BY_APP: &str = "app_id = ?";
@@ -51,8 +51,13 @@ pub(super) fn orphans_sql(join: &str) -> String {
 
 /// Purges the live chats of deleted applications, then the messages in `next`. The messages of the
 /// chats purged here follow in a later call, after `to_purge` has found them.
-pub(super) async fn purge(tx: &mut Tx, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged> {
-    let ToPurge { messages, steps } = next;
+pub(super) async fn purge(
+    tx: &mut Tx,
+    next: &PurgeBatch,
+    limit: u32,
+    now: Millis,
+) -> Result<Purged> {
+    let PurgeBatch { messages, steps } = next;
     let mut chats: BTreeMap<ChatKey, Vec<Number>> = BTreeMap::new();
     for message in messages {
         chats.entry(message.chat).or_default().push(message.number);
@@ -175,6 +180,7 @@ pub(super) async fn remove(tx: &mut Tx, limit: u32, before: Millis) -> Result<u3
         "SELECT a.app_id FROM applications a WHERE a.state = {DELETED} AND a.updated_at < ? \
          AND NOT EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id AND c.state = {LIVE}) \
          AND NOT EXISTS (SELECT 1 FROM counts k WHERE k.kind = {KIND_MESSAGES} AND k.app_id = a.app_id) \
+         AND NOT EXISTS (SELECT 1 FROM purges p WHERE p.app_id = a.app_id) \
          AND (EXISTS (SELECT 1 FROM api_keys k WHERE k.app_id = a.app_id) \
          OR EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id)) LIMIT 1"
     );

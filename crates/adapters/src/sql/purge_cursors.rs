@@ -1,8 +1,8 @@
 //! The table `purges`: a cursor for each deleted chat that may still have live messages. So a purge
-//! reads each row once, and nothing for chats that are purged already.
+//! continues where it has stopped, and reads nothing for chats that are purged already.
 //!
-//! A message can be stored after its chat was deleted, behind the cursor. During the purge, the
-//! count of the chat shows that. Afterwards its ledger row does, and the fold starts a new purge.
+//! A message can be stored after its chat was deleted, behind the cursor. The fold that finds its
+//! ledger row starts the purge again, and a purge does not end while its chat has a count.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
 use super::keys::CHAT_KEY;
@@ -11,11 +11,14 @@ use super::statement::{any_of, insert, insert_chunks, select_chunks};
 use super::{SqlStore, Tx};
 use model::error::Result;
 use model::{ChatKey, MessageKey, clock};
-use ports::{PurgeStep, ToPurge};
+use ports::{PurgeBatch, PurgeStep};
+use sqlx::any::AnyRow;
 use std::collections::BTreeSet;
 
-/// Chats that share one transaction, so that a large one does not delay the others.
+/// How many chats share one transaction.
 const MAX_CHATS: u32 = 100;
+/// Of how many applications, so that one with many deleted chats does not delay the others.
+const MAX_APPLICATIONS: u32 = 10;
 const CURSOR: &str = "app_id = ? AND chat_number = ? AND mark = ?";
 
 /// Starts the purge of these deleted chats at their first message.
@@ -30,7 +33,7 @@ pub(super) async fn start(tx: &mut Tx, chats: &BTreeSet<ChatKey>) -> Result<()> 
     Ok(())
 }
 
-/// These chats have got messages. If one is deleted after this look, that starts its purge.
+/// For chats with new messages. A delete that is committed later starts the purge itself.
 pub(super) async fn start_if_deleted(tx: &mut Tx, chats: BTreeSet<ChatKey>) -> Result<()> {
     let mut deleted = BTreeSet::new();
     for chunk in select_chunks(chats) {
@@ -65,12 +68,10 @@ pub(super) async fn advance(tx: &mut Tx, steps: &[PurgeStep]) -> Result<()> {
 
 impl SqlStore {
     /// Reads up to `limit` rows of messages, an equal part from each chat.
-    pub(super) async fn next_purge_steps(&self, limit: u32) -> Result<ToPurge> {
-        let sql = "SELECT app_id, chat_number, purged_through, mark FROM purges \
-                   ORDER BY app_id, chat_number LIMIT ?";
-        let cursors = self.fetch_all(sql, limit.min(MAX_CHATS)).await?;
+    pub(super) async fn next_purge_steps(&self, limit: u32) -> Result<PurgeBatch> {
+        let cursors = self.next_cursors(limit.min(MAX_CHATS)).await?;
         let each = limit as usize / cursors.len().max(1);
-        let mut next = ToPurge::default();
+        let mut next = PurgeBatch::default();
         for cursor in &cursors {
             let mut cursor = ColumnReader::over(cursor);
             let (chat, mut through, mark) = (cursor.chat_key()?, cursor.count()?, cursor.count()?);
@@ -99,6 +100,27 @@ impl SqlStore {
             });
         }
         Ok(next)
+    }
+
+    /// Up to `limit` rows of `purges`, an equal number from each of the first applications.
+    async fn next_cursors(&self, limit: u32) -> Result<Vec<AnyRow>> {
+        let sql = "SELECT app_id, chat_number, purged_through, mark FROM purges WHERE app_id > ? \
+                   ORDER BY app_id, chat_number LIMIT ?";
+        let (mut of_applications, mut after) = (Vec::new(), i64::MIN);
+        for _ in 0..limit.min(MAX_APPLICATIONS) {
+            let mut rows = self.fetch_all(sql, (after, limit)).await?;
+            let Some(first) = rows.first() else { break };
+            after = ColumnReader::over(first).get()?;
+            rows.retain(|row| {
+                ColumnReader::over(row)
+                    .get()
+                    .is_ok_and(|app: i64| app == after)
+            });
+            of_applications.push(rows);
+        }
+        let each = limit as usize / of_applications.len().max(1);
+        let first_rows = |rows: Vec<AnyRow>| rows.into_iter().take(each);
+        Ok(of_applications.into_iter().flat_map(first_rows).collect())
     }
 
     /// Reads no messages if the count of the chat is 0.

@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey};
 use model::{AppId, Millis, Scope};
-use ports::{Audit, Drift, Explanation, Purged, ToPurge, Upkeep, Watermark};
+use ports::{Audit, Drift, Explanation, PurgeBatch, Purged, Upkeep, Watermark};
 use sqlx::any::AnyRow;
 
 #[async_trait]
@@ -23,11 +23,11 @@ impl Upkeep for SqlStore {
         self.write(async |tx| fold(tx, limit).await).await
     }
 
-    async fn to_purge(&self, limit: u32) -> Result<ToPurge> {
+    async fn to_purge(&self, limit: u32) -> Result<PurgeBatch> {
         self.next_purge_steps(limit).await
     }
 
-    async fn purge(&self, next: &ToPurge, limit: u32, now: Millis) -> Result<Purged> {
+    async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged> {
         // Usually there is nothing to purge. This is checked outside a write transaction, so that
         // writers are not blocked.
         let join = self.backend.dialect.join_in_order;

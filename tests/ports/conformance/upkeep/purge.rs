@@ -134,6 +134,17 @@ pub(crate) async fn a_message_that_is_stored_behind_the_cursor_is_purged(store: 
     assert_eq!(purge_all(&store, 10).await, [tenant.message(1, 2)]);
 }
 
+pub(crate) async fn applications_share_each_step_of_a_purge(store: Store) {
+    for _ in 0..2 {
+        let tenant = Tenant::with_chats(&store, 8).await;
+        let deletes = (1..=8).map(|chat| delete_chat(tenant.chat(chat), 1));
+        tenant.execute(deletes).await;
+    }
+    let steps = retry(|| store.upkeep.to_purge(4)).await.steps;
+    let of_applications = steps.chunk_by(|a, b| a.chat.app == b.chat.app);
+    assert_eq!(of_applications.map(<[_]>::len).collect::<Vec<_>>(), [2, 2]);
+}
+
 pub(crate) async fn a_purge_includes_every_chat_of_a_deleted_application(store: Store) {
     let tenant = Tenant::with_chats(&store, 4).await;
     let neighbour = Tenant::with_chats(&store, 1).await;
@@ -200,6 +211,7 @@ pub(crate) async fn a_removed_application_leaves_only_its_tombstone(store: Store
     let ada = User::parse("ada").expect("the name is valid");
     retry(|| store.members.add_member(tenant.id, number(1), &ada, 1)).await;
     tenant.delete().await;
+    store.fold().await;
     purge_all(&store, 100).await;
     store.fold().await;
     assert!(remove_all(&store, NOW.plus(1)).await > 12);
@@ -242,6 +254,11 @@ pub(crate) async fn an_application_is_removed_only_after_its_purge_and_its_reten
     };
     remove_all(&store, NOW.plus(1)).await;
     assert_eq!(keys().await, 1, "the messages are not purged yet");
+    // Now no chat is live, and the count of the message is only in the ledger.
+    purge(&store, 100).await;
+    remove_all(&store, NOW.plus(1)).await;
+    assert_eq!(keys().await, 1, "only the chat is purged");
+    store.fold().await;
     purge_all(&store, 100).await;
     store.fold().await;
     remove_all(&store, NOW).await;
