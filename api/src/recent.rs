@@ -28,7 +28,7 @@ impl<V: Clone> Recent<V> {
         self.values.lock().get(&key).cloned()
     }
 
-    /// Reads and changes the value of `key` in one step. `None` is no value.
+    /// Reads and changes the value of `key` in one step.
     pub(crate) fn update<T>(&self, key: impl Hash, change: impl FnOnce(&mut Option<V>) -> T) -> T {
         let key = self.hasher.hash_one(key);
         let mut values = self.values.lock();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-/// With the time at which each began.
+/// Each look-up has the time at which it began.
 #[derive(Default)]
 pub(crate) struct RecentLookUps(Recent<(Instant, LookUp)>);
 

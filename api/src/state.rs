@@ -15,7 +15,8 @@ pub(crate) const STREAMS_PER_USER: usize = 10;
 /// Requests processed concurrently. Further requests are refused, not queued.
 const MAX_REQUESTS: usize = 1_000;
 const MIB: usize = 1024 * 1024;
-/// Some of the largest pages. With only their shares, three users could leave too little for one.
+/// About four of the largest pages. Without this limit, three users who do not read could leave
+/// their application too little for such a page.
 const RESPONSE_BYTES_PER_USER: usize = 4 * MIB;
 
 pub(crate) struct ApiState {

@@ -16,8 +16,10 @@ pub(crate) fn request_id(headers: &HeaderMap, new: u128) -> String {
         let visible = text.bytes().all(|byte| byte.is_ascii_graphic());
         visible && (1..=128).contains(&text.len())
     };
-    sent.filter(is_valid)
-        .map_or_else(|| sized(32, format_args!("{new:032x}")), str::to_owned)
+    sent.filter(is_valid).map_or_else(
+        || format_with_capacity(32, format_args!("{new:032x}")),
+        str::to_owned,
+    )
 }
 
 /// The caller's `traceparent` header, if it is valid
@@ -30,13 +32,15 @@ pub(crate) fn caller_traceparent(headers: &HeaderMap) -> Option<&str> {
 /// Continues the caller's trace with the span `span`, or starts the trace `trace`.
 pub(crate) fn new_traceparent(caller: Option<&str>, trace: u128, span: u64) -> String {
     match caller.and_then(trace_and_flags) {
-        Some((trace, flags)) => sized(55, format_args!("00-{trace}-{span:016x}-{flags}")),
-        None => sized(55, format_args!("00-{trace:032x}-{span:016x}-00")),
+        Some((trace, flags)) => {
+            format_with_capacity(55, format_args!("00-{trace}-{span:016x}-{flags}"))
+        }
+        None => format_with_capacity(55, format_args!("00-{trace:032x}-{span:016x}-00")),
     }
 }
 
 /// Like `format!`, which would allocate several times for each request.
-fn sized(bytes: usize, text: fmt::Arguments<'_>) -> String {
+fn format_with_capacity(bytes: usize, text: fmt::Arguments<'_>) -> String {
     let mut formatted = String::with_capacity(bytes);
     formatted.write_fmt(text).expect("a String takes any text");
     formatted

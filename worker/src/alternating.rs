@@ -5,14 +5,14 @@ use async_trait::async_trait;
 use ports::{Deliveries, Delivery};
 
 /// While both have deliveries, each gets half of the bytes. Otherwise one gets all.
-pub(crate) struct InTurn {
+pub(crate) struct AlternatingDeliveries {
     /// The queue for bulk work is the second one.
     queues: [Box<dyn Deliveries>; 2],
     /// The bytes of each since the other one was last found empty.
     taken: [usize; 2],
 }
 
-impl InTurn {
+impl AlternatingDeliveries {
     pub(crate) fn new(regular: Box<dyn Deliveries>, bulk: Box<dyn Deliveries>) -> Self {
         Self {
             queues: [regular, bulk],
@@ -22,7 +22,7 @@ impl InTurn {
 }
 
 #[async_trait]
-impl Deliveries for InTurn {
+impl Deliveries for AlternatingDeliveries {
     async fn next(&mut self) -> Option<Delivery> {
         let turn = usize::from(self.taken[1] < self.taken[0]);
         let [first, second] = self.queues.get_disjoint_mut([turn, 1 - turn]).ok()?;
@@ -53,7 +53,7 @@ mod tests {
 
     #[tokio::test]
     async fn both_queues_get_equal_bytes_until_one_is_empty() {
-        let mut both = InTurn::new(waiting(&[10; 7]), waiting(&[30; 4]));
+        let mut both = AlternatingDeliveries::new(waiting(&[10; 7]), waiting(&[30; 4]));
         let mut taken = Vec::new();
         while let Some(delivery) = both.next().await {
             taken.push(bytes(&delivery));

@@ -10,7 +10,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::command::{Command, DeadLetterReason, DecodeError, IndexRows, Origin, Queue};
 use model::error::Error;
-use model::{MessageKey, Millis, clock};
+use model::{MessageKey, clock};
 use ops::index::{self, FairRate};
 use ops::journal;
 use ops::persist::{self, CommandResult};
@@ -174,12 +174,17 @@ async fn process_batch(
     // of each command determines how it is processed, not the queue.
     let (mut commands, mut to_store) = (Vec::new(), Vec::new());
     let mut to_index = Vec::new();
-    let mut accepted: Vec<Millis> = Vec::new();
+    let (mut accepted, mut accepted_for_bulk) = (Vec::new(), Vec::new());
     let mut has_newer_command = false;
     for delivery in batch {
         let (envelope, settlement) = (delivery.envelope, delivery.settlement);
         let command = envelope.map(|envelope| envelope.command);
-        accepted.extend(command.as_ref().map(Command::accepted_at));
+        match &command {
+            Ok(bulk) if bulk.queue() == Queue::BulkIndexing => {
+                accepted_for_bulk.push(bulk.accepted_at())
+            }
+            other => accepted.extend(other.as_ref().map(Command::accepted_at)),
+        }
         match command {
             Ok(Command::IndexRows(IndexRows { rows, .. })) => to_index.push((rows, settlement)),
             Ok(command) => {
@@ -209,6 +214,9 @@ async fn process_batch(
     let not_stored = store_batch(ports, queue, rate, commands, to_store, origin, storing).await;
     let not_indexed = index_batch(ports, to_index).await;
     metrics::command_ages(queue, &accepted, clock::now());
+    if !accepted_for_bulk.is_empty() {
+        metrics::command_ages(Queue::BulkIndexing, &accepted_for_bulk, clock::now());
+    }
     let failure = not_stored.or(not_indexed);
     span.ended(failure.as_ref());
     ProcessedBatch {

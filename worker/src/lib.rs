@@ -6,12 +6,12 @@
 //! delivery, `journal` brings back what the database loses, and `upkeep` contains periodic tasks.
 //! `webhooks` needs no queue: it looks for webhooks that are due.
 
+mod alternating;
 pub mod batch;
 mod consume;
 mod journal;
 mod supervise;
 mod tasks;
-mod turns;
 mod upkeep;
 mod webhooks;
 

@@ -1,10 +1,10 @@
 //! Starts all tasks of a worker in one process, and stops them in order.
 
+use crate::alternating::AlternatingDeliveries;
 use crate::batch::BatchLimits;
 use crate::consume::consume;
 use crate::journal::check_journal;
 use crate::supervise::supervise;
-use crate::turns::InTurn;
 use crate::upkeep;
 use model::clock;
 use model::command::Queue;
@@ -99,7 +99,7 @@ pub async fn start(
     let queue = Queue::Indexing;
     let indexing = spawn_task(queue.name(), ports, &stop_indexing, move |ports, stop| {
         let [regular, bulk] = [queue, Queue::BulkIndexing].map(|one| ports.subscriber.consume(one));
-        let both = Box::new(InTurn::new(regular, bulk));
+        let both = Box::new(AlternatingDeliveries::new(regular, bulk));
         consume(ports, queue, both, INDEX_BATCH, stop)
     });
     Ok(WorkerTasks {

@@ -46,8 +46,8 @@ pub(crate) async fn remove_old_changes(ports: WorkerPorts, stop: CancellationTok
     repeat("removing old changes", GAP_INTERVAL, &stop, pass).await;
 }
 
-/// Compares every count with its rows. A difference is a bug: it is logged, counted in a metric,
-/// and corrected through the ledger.
+/// Compares the counts of chats and messages with their rows. A difference is a bug: it is logged,
+/// counted in a metric, and corrected through the ledger.
 pub(crate) async fn audit_counts(ports: WorkerPorts, stop: CancellationToken) {
     let pass = || counts::audit(&*ports.store, true);
     repeat("auditing counts", AUDIT_INTERVAL, &stop, pass).await;

@@ -34,8 +34,8 @@ pub(crate) enum Command {
     Topology(TopologyArguments),
     /// Fold counts, purge deleted data and explain gaps. A long purge takes several passes.
     Reconcile(ReconcileArguments),
-    /// Recount everything, and compare the search index with the database; exit code 1 if anything
-    /// differs.
+    /// Recount chats and messages, and compare the search index with the database; exit code 1 if
+    /// anything differs.
     Audit(AuditArguments),
     /// Build a new search index next to the old one, verify that it equals the database, and swap
     /// them. Resumes an interrupted run.

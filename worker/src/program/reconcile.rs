@@ -1,6 +1,5 @@
 //! `chat-worker reconcile`: folds counts, purges deleted data and old changes, and explains gaps.
-//! Any number of these processes can run concurrently, and any of them
-//! can be killed at any time.
+//! Any number of these processes can run concurrently, and any of them can be killed at any time.
 
 use crate::args::ReconcileArguments;
 use adapters::Cluster;
