@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_client_below_the_lowest_rate_falls_lag() {
+    async fn only_a_client_below_the_lowest_rate_falls_behind() {
         for (per_second, behind) in [(0, 10), (1_024, 5), (2_048, 0), (50_000, 0)] {
             let unsent = Unsent::default();
             let mut part = unsent.watch(vec![0; 1 << 20].into());
