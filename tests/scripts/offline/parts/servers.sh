@@ -82,3 +82,9 @@ make_galera() {
     cp "$1/debian/usr/lib/libgalera_smm.so" "$1"
     rm -rf --one-file-system "$1/debian"
 }
+
+# Version 24.0.4 of Vitess is published as module v0.24.4.
+make_vitess() {
+    conda_install "$1/mysql" mysql-server=8.4 mysql-client=8.4
+    program "$1/vtcombo" vitess.io/vitess/go/cmd/vtcombo '' "vitess.io/vitess v0.$(version vitess)"
+}
