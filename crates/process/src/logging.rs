@@ -22,6 +22,9 @@ const MAX_WAITING_BYTES: usize = 32 * 1024;
 /// Turns off a log target of the RabbitMQ client that prints returned messages, including text that
 /// users wrote.
 const NO_RETURNED_MESSAGES: &str = "lapin::returned_messages=off";
+/// Turns off that client's errors for channels that the broker closes. It also closes one to say
+/// that a queue does not exist, which can be the expected answer. Callers log what is an error.
+const NO_CLOSED_CHANNELS: &str = "lapin::channel[{method}]=off";
 
 /// Starts logging for the whole process. Fails when `filter` is not valid or logging was started
 /// before.
@@ -33,7 +36,8 @@ pub fn init(
         .with_env_filter(
             EnvFilter::builder()
                 .parse(filter)?
-                .add_directive(NO_RETURNED_MESSAGES.parse()?),
+                .add_directive(NO_RETURNED_MESSAGES.parse()?)
+                .add_directive(NO_CLOSED_CHANNELS.parse()?),
         )
         .with_writer(Log::to(io::stderr()));
     match format {
