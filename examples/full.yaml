@@ -18,6 +18,7 @@ spec:
   logLevel: Info                   # Error | Warn | Info | Debug | Trace
   dataPrefix: chat                 # Redis keys and search index; immutable. MySQL database and RabbitMQ vhost are in the URLs
   numbering: {mode: Redis}         # Redis | MySQL; immutable
+  partitions: 8                    # 1, 2, 4 .. 64; how many batches of messages can be stored at once; can only be raised
   journal: {enabled: true, maxAgeSeconds: 90000, maxSize: 2Gi} # in RabbitMQ; brings back what the database loses. Mi or Gi
   mysql:
     urlSecretRef: {name: acme-mysql}                             # key: url

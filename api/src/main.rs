@@ -23,10 +23,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// How long shutdown may take after the stop signal.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
-/// Enough for concurrent reads. If Redis hands out the numbers, accepting commands rarely needs
-/// more.
-const DATABASE_CONNECTIONS: u32 = 16;
-
 /// The HTTP API of a chat on MySQL, Redis, RabbitMQ and Elasticsearch. Its documentation is at
 /// /docs.
 #[derive(Parser)]
@@ -56,7 +52,6 @@ async fn run(settings: &Api) -> Result<()> {
     let cluster = open_cluster(
         &servers,
         ClusterSettings {
-            connections: DATABASE_CONNECTIONS,
             number_block: settings.serving.number_block,
             replicas: settings.expected_replicas,
             declares: false,

@@ -640,7 +640,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -1770,6 +1770,16 @@ spec:
                     - message: "numbering.mode is immutable: blocks of the other mode may still be in use"
                       rule: self == oldSelf
                 type: object
+              partitions:
+                default: 8
+                description: "Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4, 8, 16, 32 or 64. Can only be raised."
+                format: int32
+                type: integer
+                x-kubernetes-validations:
+                - message: partitions must be 1, 2, 4, 8, 16, 32 or 64
+                  rule: self in [1, 2, 4, 8, 16, 32, 64]
+                - message: "partitions cannot be lowered: no worker would consume the other queues"
+                  rule: self >= oldSelf
               paused:
                 default: false
                 description: >-
@@ -2209,7 +2219,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -3952,7 +3962,7 @@ spec:
                 description: RabbitMQ 3.10 or later with its management plugin.
                 properties:
                   managementURLSecretRef:
-                    description: "Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, reconciliation whether queues are idle, workers whether they lack members. Instead of the key url, the Secret can have the keys host, username and password."
+                    description: "Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, workers whether they lack members. Instead of the key url, the Secret can have the keys host, username and password."
                     properties:
                       key:
                         default: url
@@ -4681,7 +4691,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -5350,7 +5360,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6019,7 +6029,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6736,7 +6746,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096

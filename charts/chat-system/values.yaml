@@ -18,6 +18,8 @@ dataPrefix: chat
 numbering:
   # Redis (fast) or MySQL (one write per number, works without Redis). Cannot be changed later.
   mode: Redis
+# Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4 .. 64. Can only be raised.
+partitions: 8
 # Keeps stored commands in RabbitMQ, so that messages come back that the database loses in a failover or a restore. maxAgeSeconds
 # must exceed the time between two backups. maxSize, in Mi or Gi, is disk space on each node of RabbitMQ. To change them later,
 # the account of the management API needs the tag policymaker.
@@ -43,7 +45,7 @@ redis:
 rabbitmq:
   # amqps://user:password@host:5671/vhost
   urlSecretRef: {name: chat-rabbitmq, key: url}
-  # https://user:password@host:15671: the management API, which shows whether the queues are idle, and whether they lack members.
+  # https://user:password@host:15671: the management API, which shows whether the queues lack members.
   managementURLSecretRef: {name: chat-rabbitmq, key: managementUrl}
   tls: {mode: Verify, caSecretRef: {}}
 elasticsearch:

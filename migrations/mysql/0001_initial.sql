@@ -1,5 +1,5 @@
--- The same tables as in migrations/sqlite, in the words of MySQL 8 and MariaDB 10.6. Tokens, keys and
--- scopes are ascii_bin, text is utf8mb4_bin. That pads the shorter text with spaces, so text that statements compare has a
+-- The same tables as in migrations/sqlite, in the words of MySQL 8 and MariaDB 10.6. Tokens and
+-- keys are ascii_bin, text is utf8mb4_bin. That pads the shorter text with spaces, so text that statements compare has a
 -- collation without padding, which each server names differently. state: 0 live, 1 deleted. Times are
 -- milliseconds since 1970. A row of chats or messages without a uid is a stub: something about it came
 -- before its create. A row of messages with alias_of is a second number of the message with that number.
@@ -7,6 +7,7 @@
 -- Each of these statements commits by itself, and any of them may be the last one before a kill: all can be
 -- carried out again.
 
+-- state is 2 once all other rows of a deleted application are removed.
 CREATE TABLE IF NOT EXISTS applications (
     app_id BIGINT NOT NULL PRIMARY KEY,
     token VARCHAR(26) CHARACTER SET ascii COLLATE ascii_bin NOT NULL UNIQUE,
@@ -70,7 +71,7 @@ CREATE TABLE IF NOT EXISTS messages (
     chat_number BIGINT NOT NULL,
     number BIGINT NOT NULL,
     alias_of BIGINT,
-    uid BINARY(16) UNIQUE,
+    uid BINARY(16),
     fingerprint BINARY(16),
     author VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
     content MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
@@ -84,7 +85,8 @@ CREATE TABLE IF NOT EXISTS messages (
     accepted_at BIGINT NOT NULL,
     stored_at BIGINT NOT NULL,
     updated_at BIGINT NOT NULL,
-    PRIMARY KEY (app_id, chat_number, number)
+    PRIMARY KEY (app_id, chat_number, number),
+    UNIQUE KEY messages_by_uid (uid, app_id)
 ) ENGINE = InnoDB;
 
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
@@ -121,14 +123,16 @@ CREATE TABLE IF NOT EXISTS counts (
     PRIMARY KEY (kind, app_id, chat_number)
 ) ENGINE = InnoDB;
 
+-- The writer chooses the id, because AUTO_INCREMENT would repeat its values on each shard.
 CREATE TABLE IF NOT EXISTS count_ledger (
-    id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    kind SMALLINT NOT NULL,
     app_id BIGINT NOT NULL,
+    id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
     chat_number BIGINT NOT NULL,
     n BIGINT NOT NULL,
     bytes BIGINT NOT NULL,
-    KEY count_ledger_by_counted (kind, app_id, chat_number, n)
+    PRIMARY KEY (app_id, id),
+    KEY count_ledger_by_counted (app_id, kind, chat_number, n)
 ) ENGINE = InnoDB;
 
 -- The users who can read and write a chat. since is the position in the log at which the user joined.
@@ -186,57 +190,89 @@ CREATE TABLE IF NOT EXISTS webhooks (
     KEY webhooks_by_attempt (enabled, next_attempt_at)
 ) ENGINE = InnoDB;
 
--- The only source of numbers. hi is the end of the last block given out. raised: how much of restores.raised it contains.
+-- The only source of numbers. kind and chat_number name a scope: 0 the chats of an application (chat_number 0), 1 the messages
+-- of a chat, 2 its revisions. hi is the end of the last block given out. raised: how much of restores.raised it contains.
 CREATE TABLE IF NOT EXISTS sequences (
-    scope VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,
+    app_id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
+    chat_number BIGINT NOT NULL,
     hi BIGINT NOT NULL,
-    raised BIGINT NOT NULL DEFAULT 0
+    raised BIGINT NOT NULL DEFAULT 0,
+    PRIMARY KEY (app_id, kind, chat_number)
 ) ENGINE = InnoDB;
 
--- Each time that the database went back. raised: by how much this and all earlier ones raise every sequence.
+-- A block that did not continue the one before it starts after "at".
+CREATE TABLE IF NOT EXISTS number_jumps (
+    app_id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number, at)
+) ENGINE = InnoDB;
+
+-- Numbers lo to hi were given and will never be stored.
+CREATE TABLE IF NOT EXISTS number_gaps (
+    app_id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    lo BIGINT NOT NULL,
+    hi BIGINT NOT NULL,
+    cause VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
+    noted_at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number, lo)
+) ENGINE = InnoDB;
+
+-- How far the gap pass has come: every number up to explained is a row, an alias or a gap. seen is the last number that was
+-- assigned at seen_at. Without seen, a seen_at of 0 says that the scope has changed.
+CREATE TABLE IF NOT EXISTS gap_watermarks (
+    app_id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    explained BIGINT NOT NULL,
+    seen BIGINT,
+    seen_at BIGINT,
+    PRIMARY KEY (app_id, kind, chat_number),
+    KEY gap_watermarks_by_time (seen_at, app_id, kind, chat_number)
+) ENGINE = InnoDB;
+
+-- The key of the row after which a job continues that reads a table page by page, one page in each pass.
+CREATE TABLE IF NOT EXISTS sweeps (
+    job VARCHAR(32) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
+    position VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
+    PRIMARY KEY (job)
+) ENGINE = InnoDB;
+
+-- The next three tables have rows for each partition, which are on the same shard as its applications, and go back with them.
+--
+-- Each time that the database went back, for each of the 64 possible partitions. raised: by how much this and all earlier ones
+-- raise every sequence.
 CREATE TABLE IF NOT EXISTS restores (
-    raised BIGINT NOT NULL PRIMARY KEY,
-    restored_at BIGINT NOT NULL
+    partition_id BIGINT NOT NULL,
+    raised BIGINT NOT NULL,
+    restored_at BIGINT NOT NULL,
+    PRIMARY KEY (partition_id, raised)
 ) ENGINE = InnoDB;
 
--- The transactions of the last hour that the journal has an entry for. Ids rise with time.
+-- The transactions of the last hour that the journal has an entry for. Ids rise with time. A transaction has a row in each
+-- partition that it changes; copies says how many those are.
 CREATE TABLE IF NOT EXISTS commits (
-    id BINARY(16) NOT NULL PRIMARY KEY
+    id BINARY(16) NOT NULL,
+    partition_id BIGINT NOT NULL,
+    copies BIGINT NOT NULL,
+    PRIMARY KEY (id, partition_id)
 ) ENGINE = InnoDB;
 
--- At most one row: the last entry of the journal that was compared with commits, and which worker does that.
+-- The last entry of the journal that was compared with commits, and which worker does that. partitions: how many there were
+-- when the row was written.
 CREATE TABLE IF NOT EXISTS journal_cursor (
-    id SMALLINT NOT NULL PRIMARY KEY,
+    partition_id BIGINT NOT NULL,
+    partitions BIGINT NOT NULL,
     entry_offset BIGINT,
     written_at BIGINT,
     checked_through BIGINT NOT NULL,
     is_replaying SMALLINT NOT NULL,
     too_short_at BIGINT NOT NULL,
     lease_holder BINARY(16) NOT NULL,
-    leased_until BIGINT NOT NULL
-) ENGINE = InnoDB;
-
--- A block that did not continue the one before it starts after "at".
-CREATE TABLE IF NOT EXISTS number_jumps (
-    scope VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
-    at BIGINT NOT NULL,
-    PRIMARY KEY (scope, at)
-) ENGINE = InnoDB;
-
--- Numbers lo to hi were given and will never be stored.
-CREATE TABLE IF NOT EXISTS number_gaps (
-    scope VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
-    lo BIGINT NOT NULL,
-    hi BIGINT NOT NULL,
-    cause VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
-    noted_at BIGINT NOT NULL,
-    PRIMARY KEY (scope, lo)
-) ENGINE = InnoDB;
-
--- How far the gap pass has come: every number up to explained is a row, an alias or a gap.
-CREATE TABLE IF NOT EXISTS gap_watermarks (
-    scope VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,
-    explained BIGINT NOT NULL,
-    seen BIGINT,
-    seen_at BIGINT
+    leased_until BIGINT NOT NULL,
+    PRIMARY KEY (partition_id)
 ) ENGINE = InnoDB;

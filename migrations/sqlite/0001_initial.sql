@@ -2,6 +2,7 @@
 -- milliseconds since 1970. A row of chats or messages without a uid is a stub: something about it came
 -- before its create. A row of messages with alias_of is a second number of the message with that number.
 
+-- state is 2 once all other rows of a deleted application are removed.
 CREATE TABLE applications (
     app_id INTEGER NOT NULL PRIMARY KEY,
     token TEXT NOT NULL UNIQUE,
@@ -65,7 +66,7 @@ CREATE TABLE messages (
     chat_number INTEGER NOT NULL,
     number INTEGER NOT NULL,
     alias_of INTEGER,
-    uid BLOB UNIQUE,
+    uid BLOB,
     fingerprint BLOB,
     author TEXT,
     content TEXT,
@@ -81,6 +82,7 @@ CREATE TABLE messages (
     updated_at INTEGER NOT NULL,
     PRIMARY KEY (app_id, chat_number, number)
 ) STRICT, WITHOUT ROWID;
+CREATE UNIQUE INDEX messages_by_uid ON messages (uid, app_id);
 
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
 CREATE TABLE preconditions (
@@ -116,15 +118,17 @@ CREATE TABLE counts (
     PRIMARY KEY (kind, app_id, chat_number)
 ) STRICT, WITHOUT ROWID;
 
+-- The writer chooses the id, because AUTO_INCREMENT would repeat its values on each shard.
 CREATE TABLE count_ledger (
-    id INTEGER PRIMARY KEY AUTOINCREMENT NOT NULL,
-    kind INTEGER NOT NULL,
     app_id INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
     chat_number INTEGER NOT NULL,
     n INTEGER NOT NULL,
-    bytes INTEGER NOT NULL
-) STRICT;
-CREATE INDEX count_ledger_by_counted ON count_ledger (kind, app_id, chat_number, n);
+    bytes INTEGER NOT NULL,
+    PRIMARY KEY (app_id, id)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX count_ledger_by_counted ON count_ledger (app_id, kind, chat_number, n);
 
 -- The users who can read and write a chat. since is the position in the log at which the user joined.
 CREATE TABLE members (
@@ -181,56 +185,89 @@ CREATE TABLE webhooks (
 CREATE INDEX webhooks_by_app ON webhooks (app_id);
 CREATE INDEX webhooks_by_attempt ON webhooks (enabled, next_attempt_at);
 
--- The only source of numbers. hi is the end of the last block given out. raised: how much of restores.raised it contains.
+-- The only source of numbers. kind and chat_number name a scope: 0 the chats of an application (chat_number 0), 1 the messages
+-- of a chat, 2 its revisions. hi is the end of the last block given out. raised: how much of restores.raised it contains.
 CREATE TABLE sequences (
-    scope TEXT NOT NULL PRIMARY KEY,
+    app_id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
     hi INTEGER NOT NULL,
-    raised INTEGER NOT NULL DEFAULT 0
+    raised INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (app_id, kind, chat_number)
 ) STRICT, WITHOUT ROWID;
 
--- Each time that the database went back. raised: by how much this and all earlier ones raise every sequence.
+-- A block that did not continue the one before it starts after "at".
+CREATE TABLE number_jumps (
+    app_id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number, at)
+) STRICT, WITHOUT ROWID;
+
+-- Numbers lo to hi were given and will never be stored.
+CREATE TABLE number_gaps (
+    app_id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    lo INTEGER NOT NULL,
+    hi INTEGER NOT NULL,
+    cause TEXT NOT NULL,
+    noted_at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number, lo)
+) STRICT, WITHOUT ROWID;
+
+-- How far the gap pass has come: every number up to explained is a row, an alias or a gap. seen is the last number that was
+-- assigned at seen_at. Without seen, a seen_at of 0 says that the scope has changed.
+CREATE TABLE gap_watermarks (
+    app_id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    explained INTEGER NOT NULL,
+    seen INTEGER,
+    seen_at INTEGER,
+    PRIMARY KEY (app_id, kind, chat_number)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX gap_watermarks_by_time ON gap_watermarks (seen_at, app_id, kind, chat_number);
+
+-- The key of the row after which a job continues that reads a table page by page, one page in each pass.
+CREATE TABLE sweeps (
+    job TEXT NOT NULL,
+    position TEXT NOT NULL,
+    PRIMARY KEY (job)
+) STRICT, WITHOUT ROWID;
+
+-- The next three tables have rows for each partition, which are on the same shard as its applications, and go back with them.
+--
+-- Each time that the database went back, for each of the 64 possible partitions. raised: by how much this and all earlier ones
+-- raise every sequence.
 CREATE TABLE restores (
-    raised INTEGER NOT NULL PRIMARY KEY,
-    restored_at INTEGER NOT NULL
+    partition_id INTEGER NOT NULL,
+    raised INTEGER NOT NULL,
+    restored_at INTEGER NOT NULL,
+    PRIMARY KEY (partition_id, raised)
 ) STRICT, WITHOUT ROWID;
 
--- The two tables of the journal. Empty here: a single process has none.
+-- The transactions of the last hour that the journal has an entry for. Ids rise with time. A transaction has a row in each
+-- partition that it changes; copies says how many those are.
 CREATE TABLE commits (
-    id BLOB NOT NULL PRIMARY KEY
+    id BLOB NOT NULL,
+    partition_id INTEGER NOT NULL,
+    copies INTEGER NOT NULL,
+    PRIMARY KEY (id, partition_id)
 ) STRICT, WITHOUT ROWID;
 
+-- The last entry of the journal that was compared with commits, and which worker does that. partitions: how many there were
+-- when the row was written.
 CREATE TABLE journal_cursor (
-    id INTEGER NOT NULL PRIMARY KEY,
+    partition_id INTEGER NOT NULL,
+    partitions INTEGER NOT NULL,
     entry_offset INTEGER,
     written_at INTEGER,
     checked_through INTEGER NOT NULL,
     is_replaying INTEGER NOT NULL,
     too_short_at INTEGER NOT NULL,
     lease_holder BLOB NOT NULL,
-    leased_until INTEGER NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- A block that did not continue the one before it starts after "at".
-CREATE TABLE number_jumps (
-    scope TEXT NOT NULL,
-    at INTEGER NOT NULL,
-    PRIMARY KEY (scope, at)
-) STRICT, WITHOUT ROWID;
-
--- Numbers lo to hi were given and will never be stored.
-CREATE TABLE number_gaps (
-    scope TEXT NOT NULL,
-    lo INTEGER NOT NULL,
-    hi INTEGER NOT NULL,
-    cause TEXT NOT NULL,
-    noted_at INTEGER NOT NULL,
-    PRIMARY KEY (scope, lo)
-) STRICT, WITHOUT ROWID;
-
--- How far the gap pass has come: every number up to explained is a row, an alias or a gap.
-CREATE TABLE gap_watermarks (
-    scope TEXT NOT NULL PRIMARY KEY,
-    explained INTEGER NOT NULL,
-    seen INTEGER,
-    seen_at INTEGER
+    leased_until INTEGER NOT NULL,
+    PRIMARY KEY (partition_id)
 ) STRICT, WITHOUT ROWID;

@@ -164,6 +164,11 @@ pub struct ChatSystemSpec {
     /// How numbers are allocated.
     #[serde(default)]
     pub numbering: Numbering,
+    /// Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4, 8, 16, 32 or 64. Can only be raised.
+    #[serde(default = "partitions")]
+    #[x_kube(validation = Rule::new("self in [1, 2, 4, 8, 16, 32, 64]").message("partitions must be 1, 2, 4, 8, 16, 32 or 64"))]
+    #[x_kube(validation = Rule::new("self >= oldSelf").message("partitions cannot be lowered: no worker would consume the other queues"))]
+    pub partitions: i32,
     /// The journal, from which messages come back that the database loses in a failover or a restore.
     #[serde(default)]
     pub journal: Journal,
@@ -230,6 +235,10 @@ impl ChatSystemSpec {
     pub fn is_hibernating(&self) -> bool {
         self.hibernate && !self.paused
     }
+}
+
+fn partitions() -> i32 {
+    model::Partitions::DEFAULT.count().cast_signed()
 }
 
 fn data_prefix() -> String {

@@ -7,7 +7,8 @@
 use crate::crd::Role;
 use crate::scaling::{Counters, QueueMetrics, Rates};
 use k8s_openapi::jiff::Timestamp;
-use model::command::{DEAD, Queue, SUSPECT, UNROUTED};
+use model::Partitions;
+use model::command::{DEAD, Queue, SUSPECT, UNROUTED, message_queues};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -122,16 +123,19 @@ impl QueueMetricsError {
     }
 }
 
-/// The queues that make up the backlog of a role.
-pub fn queues_of(role: Role) -> &'static [&'static str] {
-    const CHATS: [&str; 1] = [Queue::Chats.name()];
-    const MESSAGES: [&str; 3] = [Queue::Messages.name(), SUSPECT, UNROUTED];
-    const INDEXING: [&str; 2] = [Queue::Indexing.name(), Queue::BulkIndexing.name()];
+/// The queues that make up the backlog of a role. The partitions are those that exist, because
+/// their number in the specification rises before workers have declared their queues.
+fn queues_of(role: Role, listed: &ListedQueues<'_>) -> Vec<&'static str> {
     match role {
-        Role::Chats => &CHATS,
-        Role::Messages => &MESSAGES,
-        Role::Indexing => &INDEXING,
-        Role::Webhooks => &[],
+        Role::Chats => vec![Queue::Chats.name()],
+        Role::Messages => {
+            let further = Partitions::MAX.all().skip(1).flat_map(message_queues);
+            let further = further.filter(|name| listed.contains_key(name));
+            let first = message_queues(0).into_iter();
+            first.chain(further).chain([SUSPECT, UNROUTED]).collect()
+        }
+        Role::Indexing => vec![Queue::Indexing.name(), Queue::BulkIndexing.name()],
+        Role::Webhooks => Vec::new(),
     }
 }
 
@@ -188,7 +192,7 @@ fn role_metrics(
             acked: 0,
         },
     };
-    for queue in queues_of(role) {
+    for queue in queues_of(role, queues) {
         let (messages, queue) = listed_queue(queue, queues)?;
         let commands = messages.max(queue.message_bytes / BYTES_PER_COMMAND);
         let (counters, stats) = (&mut metrics.counters, &queue.message_stats);

@@ -33,6 +33,7 @@ const STREAMS: usize = 10_000;
 /// Each has eight of these streams. Ten are allowed, but earlier ones may not have ended yet.
 const USERS: usize = STREAMS / 8;
 const CHAT: u64 = 1;
+const MANY_READERS: usize = 1_000;
 
 /// Connections that create messages.
 const CONNECTIONS: usize = 64;
@@ -51,16 +52,20 @@ struct Delivery {
     messages_per_s: usize,
 }
 
-const DELIVERIES: [Delivery; 2] = [
+const DELIVERIES: [Delivery; 3] = [
+    Delivery {
+        name: "quiet",
+        readers: 1,
+        messages_per_s: 200,
+    },
     Delivery {
         name: "delivery",
         readers: 1,
         messages_per_s: 2_000,
     },
-    // More than the target of 50,000 events per second, so that it can be reached.
     Delivery {
         name: "fan-out",
-        readers: 1_000,
+        readers: MANY_READERS,
         messages_per_s: 60,
     },
 ];
@@ -104,15 +109,45 @@ pub(crate) async fn measure_delivery(
     for delivery in DELIVERIES {
         let name = delivery.name;
         let (application, users) = (application.clone(), users[..delivery.readers].to_vec());
-        let measured = on_own_thread(move || delivery.measure(application, users)).await?;
-        measured.record(name, results);
+        let (creates, events) = on_own_thread(move || delivery.measure(application, users)).await?;
+        creates.record(&format!("{name} create"), results);
+        events.record(name, results);
     }
+    let (application, users) = (application.clone(), users[..MANY_READERS].to_vec());
+    let rate = on_own_thread(move || highest_rate(application, users)).await?;
+    results.add("highest fan-out", "1/s", rate);
     Ok(())
 }
 
+/// Events per second, if each connection creates its next message once all readers have the last
+/// ones.
+async fn highest_rate(application: Application, users: Vec<String>) -> Result<f64> {
+    let mut readers = open_all(&application, &users).await?;
+    let opening = (0..CONNECTIONS).map(|_| Connection::open(application.address));
+    let mut connections = try_join_all(opening).await?;
+    let create = application.create_with(CHAT, "0 to many readers");
+    let (start, mut events) = (Instant::now(), 0);
+    while start.elapsed() < Duration::from_secs(SECONDS as u64) {
+        let sending = connections
+            .iter_mut()
+            .map(|connection| connection.request(&create, 201));
+        let reading = readers.iter_mut().map(|reader| read(reader, CONNECTIONS));
+        let reading = timeout(TIMEOUT, try_join_all(reading));
+        let (sent, received) = tokio::join!(try_join_all(sending), reading);
+        sent?;
+        events += received.context("not every event arrived")??.len() * CONNECTIONS;
+    }
+    Ok(events as f64 / start.elapsed().as_secs_f64())
+}
+
 impl Delivery {
-    /// Returns the rate of all events, and their latencies from the planned time of the create.
-    async fn measure(self, application: Application, users: Vec<String>) -> Result<Measurement> {
+    /// Measures the creates and the events. The latencies of both begin at the planned time of the
+    /// create.
+    async fn measure(
+        self,
+        application: Application,
+        users: Vec<String>,
+    ) -> Result<(Measurement, Measurement)> {
         let mut text = TextGenerator::new(7);
         let messages = SECONDS * self.messages_per_s;
         // Each text begins with the number of its request, by which the readers recognise the
@@ -129,13 +164,14 @@ impl Delivery {
             model,
         };
         let readers = open_all(&application, &users).await?;
-        let reading = readers.into_iter().map(|reader| {
-            let reading = tokio::spawn(read(reader, messages));
+        let reading = readers.into_iter().map(|mut reader| {
+            let reading = tokio::spawn(async move { read(&mut reader, messages).await });
             async move { reading.await? }
         });
         let reading = timeout(TIMEOUT, try_join_all(reading));
         let (sent, received) = tokio::join!(generate(load), reading);
-        let (start, received) = (sent?.start, received.context("not every event arrived")??);
+        let (sent, received) = (sent?, received.context("not every event arrived")??);
+        let start = sent.start;
 
         let from = start + WARM_UP;
         let (mut latencies, mut end) = (Vec::new(), from);
@@ -147,12 +183,12 @@ impl Delivery {
             }
         }
         let events = latencies.len() as u64;
-        Ok(Measurement::new(start, events, latencies, end - from))
+        Ok((sent, Measurement::new(start, events, latencies, end - from)))
     }
 }
 
 /// The next `count` messages, each with the time at which it arrived.
-async fn read(mut stream: EventStream, count: usize) -> Result<Vec<(usize, Instant)>> {
+async fn read(stream: &mut EventStream, count: usize) -> Result<Vec<(usize, Instant)>> {
     let mut received = Vec::with_capacity(count);
     while received.len() < count {
         let message = stream.next_message().await?;

@@ -116,11 +116,11 @@ pub(crate) async fn run(load: Load) -> Result<Measurement> {
 }
 
 /// Runs clients on one thread of their own, so that they take little time from the server.
-pub(crate) async fn on_own_thread<F>(
+pub(crate) async fn on_own_thread<T: Send + 'static, F>(
     clients: impl FnOnce() -> F + Send + 'static,
-) -> Result<Measurement>
+) -> Result<T>
 where
-    F: Future<Output = Result<Measurement>>,
+    F: Future<Output = Result<T>>,
 {
     let run = move || {
         let runtime = tokio::runtime::Builder::new_current_thread()

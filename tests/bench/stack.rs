@@ -11,12 +11,14 @@ mod growth;
 mod idle;
 mod journal;
 mod live;
+mod partitions;
 mod publish;
 mod rows;
 mod steady;
 mod system;
 mod targets;
 mod unprotected;
+mod upkeep;
 mod versions;
 
 pub(crate) use unprotected::UnsafeAccept;
@@ -45,6 +47,8 @@ pub(crate) struct StackArgs {
 enum Part {
     /// Creating messages over HTTP, compared with an unsafe baseline.
     Accept,
+    /// A tenant's message behind the backlog of another one.
+    Backlog,
     /// A worker on a full queue, compared with a loop that only inserts.
     Drain,
     /// Folding the ledger into counts.
@@ -59,6 +63,10 @@ enum Part {
     Journal,
     /// Events: their delay, their rate, and 10,000 streams.
     Live,
+    /// A pass over idle chats, and the purge of a long chat.
+    Upkeep,
+    /// Four workers compared with one, on a slow database.
+    Workers,
 }
 
 pub(crate) async fn measure(args: StackArgs) -> Result<()> {
@@ -76,6 +84,11 @@ pub(crate) async fn measure(args: StackArgs) -> Result<()> {
         progress(&format!("{part:?}, {} of {}", index + 1, parts.len()));
         servers = match part {
             Part::Accept => accept::measure(&workload, &mut results).await?,
+            Part::Backlog => {
+                partitions::measure_backlog(&workload, args.messages, &mut results).await?
+            }
+            Part::Upkeep => upkeep::measure(&workload, args.rows, &mut results).await?,
+            Part::Workers => partitions::measure_workers(&workload, &mut results).await?,
             Part::Drain => drain::measure(&workload, args.messages, &mut results).await?,
             Part::Fold => fold::measure(&workload, &mut results).await?,
             Part::Growth => growth::measure(&workload, args.rows, &mut results).await?,

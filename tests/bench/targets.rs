@@ -99,7 +99,7 @@ pub(crate) fn live(results: &Results, p50_ms: f64, p99_ms: f64) -> Vec<Row> {
         row("delivery rate", "events to one stream"),
         row("delivery p50", "create to event, 2,000 messages/s: p50").at_most(p50_ms),
         row("delivery p99", "create to event, 2,000 messages/s: p99").at_most(p99_ms),
-        row("fan-out rate", "events to 1,000 streams").at_least(50_000.0),
+        row("highest fan-out", "events to 1,000 streams").at_least(50_000.0),
         row("fan-out p50", "create to event, 1,000 streams: p50"),
         row("fan-out p99", "create to event, 1,000 streams: p99"),
         row("idle streams", "memory with 10,000 idle streams").at_most(400.0),

@@ -14,7 +14,7 @@ use testkit::servers::RABBITMQ;
 use tokio::time::sleep;
 
 /// The queues that a message to a new chat needs.
-const QUEUES: [&str; 2] = ["chat.chats", "chat.messages"];
+const QUEUES: [&str; 3] = ["chat.chats", "chat.messages.0", "chat.messages.1"];
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long an old leader runs beside the new one before it is restarted.
 const TIME_TO_INTERFERE: Duration = Duration::from_secs(3);
@@ -56,7 +56,7 @@ async fn choose_victim(system: &System, failure: Failure, rng: &mut SmallRng) ->
     match rng.random_range(0..4) {
         0 if system.has_journal => system.rabbitmq.leader(vhost, "chat.journal").await,
         1 => leader(nodes, "chat.chats"),
-        _ => leader(nodes, "chat.messages"),
+        _ => leader(nodes, "chat.messages.0"),
     }
 }
 

@@ -22,14 +22,14 @@ pub(crate) async fn lose_leaders() {
     };
     let vhost = system.cluster.settings().1.to_owned();
     for _ in 0..2 {
-        let leader = rabbitmq.leader(&vhost, "chat.messages").await;
+        let leader = rabbitmq.leader(&vhost, "chat.messages.0").await;
         rabbitmq.nodes[leader].pause();
         system.measure_recovery("suspended").await;
         // In the place of a node that does not come back.
         rabbitmq.nodes[leader].kill();
         rabbitmq.start_killed_nodes().await;
 
-        let leader = rabbitmq.leader(&vhost, "chat.messages").await;
+        let leader = rabbitmq.leader(&vhost, "chat.messages.0").await;
         rabbitmq.nodes[leader].kill();
         system.measure_recovery("killed").await;
         rabbitmq.start_killed_nodes().await;

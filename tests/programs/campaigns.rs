@@ -112,6 +112,18 @@ async fn the_whole_flow_works_on_galera() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs another server: make test-long"]
+async fn the_whole_flow_works_on_vitess() {
+    other_servers::check_vitess().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs another server: make test-long"]
+async fn kills_of_any_process_on_vitess_break_no_promise() {
+    other_servers::kill_processes_on_vitess().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "takes minutes: make test-long"]
 async fn none_of_many_tenants_can_read_or_change_data_of_another() {
     tenants::check_tenants(20).await;

@@ -14,7 +14,7 @@ use testkit::load::{HUNG_UP, Load};
 use testkit::metrics::wait_until_idle;
 use testkit::seed::Seed;
 
-const TWO_OF_EACH: Processes = Processes {
+pub(crate) const TWO_OF_EACH: Processes = Processes {
     apis: 2,
     workers: 2,
 };
@@ -35,16 +35,20 @@ async fn kills_of_any_process_under_load_break_no_promise() {
 }
 
 /// Returns how many messages of deleted chats were searched for at the end.
+pub(crate) async fn kill_processes_under_load(creates: u64, max_kills: u64) -> usize {
+    match start_cluster(Database::Mysql).await {
+        Some(cluster) => kill_processes_of(cluster, creates, max_kills).await,
+        None => 0,
+    }
+}
+
 #[expect(
     clippy::print_stdout,
     reason = "people read how far a long test has come"
 )]
-pub(crate) async fn kill_processes_under_load(creates: u64, max_kills: u64) -> usize {
+pub(crate) async fn kill_processes_of(cluster: Cluster, creates: u64, max_kills: u64) -> usize {
     let seed = Seed::of_this_run();
-    let Some(mut system) = ClusterUnderLoad::start(Database::Mysql, seed, Load::new(creates)).await
-    else {
-        return 0;
-    };
+    let mut system = ClusterUnderLoad::on(cluster, seed, Load::new(creates)).await;
     let mut rng = seed.rng(u64::from(CLIENTS));
     let started = Instant::now();
     let mut kills = 0;
@@ -172,13 +176,16 @@ pub(crate) struct ClusterUnderLoad {
     pub(crate) writers: Writers,
 }
 
+async fn start_cluster(database: Database) -> Option<Cluster> {
+    // The blocks are small, because each number that a kill leaves unused is read at the end.
+    let settings = [("CHAT_NUMBER_BLOCK", "64")];
+    Cluster::start_with(database, TWO_OF_EACH, &settings).await
+}
+
 impl ClusterUnderLoad {
     /// `None` if there are no servers.
     pub(crate) async fn start(database: Database, seed: Seed, load: Load) -> Option<Self> {
-        // The blocks are small, because each number that a kill leaves unused is read at the end.
-        let settings = [("CHAT_NUMBER_BLOCK", "64")];
-        let cluster = Cluster::start_with(database, TWO_OF_EACH, &settings).await?;
-        Some(Self::on(cluster, seed, load).await)
+        Some(Self::on(start_cluster(database).await?, seed, load).await)
     }
 
     /// Starts clients on a running cluster, with new applications.

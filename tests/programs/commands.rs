@@ -114,7 +114,7 @@ async fn a_rebuilt_index_finds_the_same_messages(cluster: &Cluster, client: &Cli
 async fn an_unreadable_dead_letter_is_listed_and_dropped_but_not_redriven(cluster: &Cluster) {
     let output = cluster.run(&["dlq", "ls"]).await;
     assert_eq!(output, "There are no dead letters.\n");
-    cluster.publish("chat.messages", "not a command").await;
+    cluster.publish("chat.messages.0", "not a command").await;
     let listed = async || {
         let output = cluster.run(&["dlq", "ls", "--json"]).await;
         let letters: Vec<Value> = serde_json::from_str(&output).expect("it is JSON");
@@ -122,7 +122,7 @@ async fn an_unreadable_dead_letter_is_listed_and_dropped_but_not_redriven(cluste
     };
     let letters = eventually(TIMEOUT, listed, |letters| letters.len() == 1).await;
     assert_eq!(letters[0]["reason"], "decode", "{letters:?}");
-    assert_eq!(letters[0]["source"], "chat.messages", "{letters:?}");
+    assert_eq!(letters[0]["source"], "chat.messages.0", "{letters:?}");
     let id = letters[0]["id"].as_str().expect("it has an id").to_owned();
     let shown = cluster.run(&["dlq", "show", &id]).await;
     assert!(shown.contains("\"reason\": \"decode\""), "{shown}");

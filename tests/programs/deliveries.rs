@@ -65,9 +65,17 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
     let queues = cluster.addresses().queues.expect("a cluster has queues");
 
     let mut redelivered = Vec::new();
-    for queue in ["chat.chats", "chat.messages"] {
-        let taken = queues.take_all(queue).await;
-        assert!(!taken.is_empty(), "{queue} is empty");
+    for kind in ["chat.chats", "chat.messages"] {
+        let mut taken = Vec::new();
+        for queue in queues
+            .names()
+            .await
+            .iter()
+            .filter(|it| it.starts_with(kind))
+        {
+            taken.extend(queues.take_all(queue).await);
+        }
+        assert!(!taken.is_empty(), "{kind} is empty");
         redelivered.extend(repeated(taken, &mut rng));
     }
     redelivered.shuffle(&mut rng);
@@ -84,7 +92,7 @@ async fn commands_delivered_repeatedly_and_in_any_order_are_applied_once() {
     )
     .await;
     cluster.stop_members(&[messages]).await;
-    let remaining = queues.take_all("chat.messages").await;
+    let remaining = queues.take_all("chat.messages.0").await;
     // The worker puts a copy back before it acknowledges the command, so a stop in between leaves
     // both.
     assert!(!remaining.is_empty(), "the newer command was lost");
@@ -241,7 +249,7 @@ fn with_newer_version(message: &Message) -> Message {
     let command = message.payload.lines().next().unwrap_or_default();
     assert!(command.contains(CURRENT), "{message:?}");
     Message {
-        routing_key: "chat.messages".to_owned(),
+        routing_key: "chat.messages.0".to_owned(),
         payload: command.replacen(CURRENT, "\"version\":2,", 1),
         ..message.clone()
     }
@@ -260,9 +268,15 @@ pub(crate) async fn wait_until_empty(client: &Client, queues: &[&str]) {
     eventually(TIMEOUT, empty_for, |time| *time >= LAG).await;
 }
 
+/// Each is the sum of the queues whose names begin like this.
 async fn depths<const N: usize>(client: &Client, queues: [&str; N]) -> Vec<u64> {
     let all = client.depths().await.unwrap_or_default();
-    let depth = |queue: &&str| all.get(*queue).copied();
+    let depth = |start: &&str| {
+        let named = all.iter().filter(|(name, _)| name.starts_with(start));
+        named
+            .map(|(_, depth)| *depth)
+            .reduce(|sum, depth| sum + depth)
+    };
     queues.iter().filter_map(depth).collect()
 }
 

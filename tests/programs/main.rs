@@ -17,6 +17,7 @@ mod events;
 mod failover;
 mod faults;
 mod flow;
+mod growing;
 mod kill;
 mod monitoring;
 mod naughty;

@@ -67,6 +67,12 @@ impl ClusterUnderLoad {
         self.wait_for_more_creates().await;
     }
 
+    /// After a process was started again, at another address.
+    pub(crate) fn update_clients(&mut self) {
+        self.client = self.client.at(&self.cluster.addresses());
+        self.writers.set_client(Some(self.client.clone()));
+    }
+
     pub(crate) async fn wait_for_more_creates(&self) {
         self.writers.wait_for_more_creates(CREATES).await;
     }

@@ -9,7 +9,7 @@ use model::rates::Rates;
 use model::user_tokens::SigningKeys;
 use process::settings::Auth;
 use serde_json::json;
-use sqlx::{AnyConnection, Connection, Executor};
+use sqlx::{Connection, Executor, SqliteConnection};
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -113,9 +113,9 @@ impl System {
         admin.post("/api/v1/applications", body).await.expect(201)
     }
 
-    async fn connect(&self) -> AnyConnection {
+    async fn connect(&self) -> SqliteConnection {
         let url = format!("sqlite://{}", self.dir.path().join("chat.db").display());
-        AnyConnection::connect(&url).await.unwrap()
+        SqliteConnection::connect(&url).await.unwrap()
     }
 }
 

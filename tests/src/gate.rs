@@ -69,7 +69,7 @@ impl Gate {
     fn lock(self) -> String {
         match self {
             Self::Begun => "SELECT app_id FROM applications FOR UPDATE".to_owned(),
-            Self::Reserving => "SELECT scope FROM sequences FOR UPDATE".to_owned(),
+            Self::Reserving => "SELECT app_id FROM sequences FOR UPDATE".to_owned(),
             _ => format!(
                 "SELECT place FROM gates WHERE place = '{}' FOR UPDATE",
                 self.name()

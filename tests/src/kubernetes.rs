@@ -265,7 +265,8 @@ impl System {
             // Each pass explains numbers up to the watermark of the previous pass, and sets a new
             // watermark.
             let unexplained = self.sql(&format!(
-                "UPDATE gap_watermarks SET seen_at = seen_at - {GRACE_SECONDS}000 WHERE seen_at IS NOT NULL; SELECT ROW_COUNT()"
+                "UPDATE gap_watermarks SET seen_at = seen_at - {GRACE_SECONDS}000 WHERE seen IS NOT NULL; \
+                 SELECT COUNT(seen_at) FROM gap_watermarks"
             ));
             if unexplained.lines().last() == Some("0") {
                 return;

@@ -91,7 +91,7 @@ impl Prometheus {
     /// queue of dead letters.
     pub async fn check_dead_letter_alerts(&self, queues: &Queues) {
         let invalid = Message {
-            routing_key: "chat.messages".to_owned(),
+            routing_key: "chat.messages.0".to_owned(),
             properties: json!({}),
             payload: "invalid".to_owned(),
         };

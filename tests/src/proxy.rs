@@ -15,6 +15,9 @@ pub const PUBLISH: &[u8] = &[0, 60, 0, 40];
 /// From a worker to RabbitMQ: an acknowledgement. From RabbitMQ to a publisher: a confirm.
 pub const ACK: &[u8] = &[0, 60, 0, 80];
 
+/// The statement in the text protocol of MySQL.
+const COMMIT: &[u8] = b"\x03COMMIT";
+
 /// Which data is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hold {
@@ -33,6 +36,7 @@ struct State {
     generation: u64,
     /// Whether those connections stay open instead.
     is_silent: bool,
+    commit_delay: Duration,
 }
 
 pub struct Proxy {
@@ -90,6 +94,12 @@ impl Proxy {
     pub fn hold(&self, hold: Hold) {
         self.held.lock().expect(NO_PANIC).clear();
         self.state.send_modify(|state| state.hold = Some(hold));
+    }
+
+    /// Forwards each COMMIT only after this time, like a slow database. The client must not use
+    /// TLS.
+    pub fn delay_commits(&self, delay: Duration) {
+        self.state.send_modify(|state| state.commit_delay = delay);
     }
 
     pub fn holds_back(&self) -> bool {
@@ -235,6 +245,10 @@ impl Direction {
         let (mut pending, mut buffer) = (Vec::new(), [0; 16 * 1024]);
         loop {
             if !pending.is_empty() && !self.is_held() {
+                let delay = self.state.borrow().commit_delay;
+                if !delay.is_zero() && pending.ends_with(COMMIT) {
+                    tokio::time::sleep(delay).await;
+                }
                 if to.write_all(&pending).await.is_err() {
                     return;
                 }

@@ -4,6 +4,8 @@
 //! addresses on in the environment.
 
 use super::skip::skip;
+use sqlx::Connection;
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use std::env;
 
 /// MySQL, with an account that has all privileges.
@@ -15,6 +17,8 @@ pub const REDIS: &str = "STACK_REDIS_URL";
 pub const RABBITMQ: &str = "STACK_RABBITMQ_URL";
 pub const RABBITMQ_MANAGEMENT: &str = "STACK_RABBITMQ_MANAGEMENT_URL";
 pub const ELASTICSEARCH: &str = "STACK_ELASTICSEARCH_URL";
+/// The status pages of Vitess. Only a `PrivateServer` has this address.
+pub const VITESS_STATUS: &str = "STACK_VITESS_STATUS_URL";
 /// The same servers over TLS, with certificates of the authority in `CA_FILE`.
 pub const MYSQL_TLS: &str = "STACK_MYSQL_TLS_URL";
 pub const REDIS_TLS: &str = "STACK_REDIS_TLS_URL";
@@ -34,4 +38,11 @@ pub fn address(name: &str) -> Option<String> {
         skip(need, &format!("{name} is not set; see `make stack-up`"));
     }
     address
+}
+
+/// Connects to MySQL, MariaDB or Vitess, which refuses the SQL mode that sqlx sets.
+pub async fn connect_to_database(address: &str) -> sqlx::Result<MySqlConnection> {
+    let options: MySqlConnectOptions = address.parse()?;
+    let options = options.pipes_as_concat(false).no_engine_substitution(false);
+    MySqlConnection::connect_with(&options).await
 }

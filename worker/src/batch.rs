@@ -2,7 +2,9 @@
 
 use futures::FutureExt;
 use ports::{Deliveries, Delivery};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +22,27 @@ pub struct BatchLimits {
     /// committed, others can be read, planned and published for indexing. Only a full batch starts
     /// before the previous one is committed.
     pub max_concurrent: usize,
+}
+
+/// Lets `BatchLimits::max_concurrent` batches of all partitions of a queue be stored at the same
+/// time, first come, first served. The others grow meanwhile. Clones share the turns.
+#[derive(Clone)]
+#[expect(
+    clippy::disallowed_types,
+    reason = "only partitions share it, and each waits with one batch"
+)]
+pub struct Turns(Arc<tokio::sync::Semaphore>);
+
+impl Turns {
+    #[expect(clippy::disallowed_types, reason = "see the type")]
+    pub fn new(limits: BatchLimits) -> Self {
+        Self(Arc::new(tokio::sync::Semaphore::new(limits.max_concurrent)))
+    }
+
+    pub async fn wait(&self) -> OwnedSemaphorePermit {
+        let turn = self.0.clone().acquire_owned().await;
+        turn.expect("the semaphore is never closed")
+    }
 }
 
 #[derive(Default)]
@@ -101,7 +124,8 @@ pub async fn collect_full(deliveries: &mut dyn Deliveries, limits: BatchLimits, 
     }
 }
 
-fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mut Batch) {
+/// Adds the deliveries that are there.
+pub fn take_waiting(deliveries: &mut dyn Deliveries, limits: BatchLimits, batch: &mut Batch) {
     while !batch.is_full(limits) {
         match deliveries.next().now_or_never().flatten() {
             Some(delivery) => batch.push(delivery),

@@ -4,7 +4,7 @@
 //! A delivery is acknowledged only after its effect is committed, and its entry of the journal and
 //! its index command are confirmed.
 
-use crate::batch::{self, Batch, BatchLimits, BatchStats};
+use crate::batch::{self, Batch, BatchLimits, BatchStats, Turns};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -12,14 +12,14 @@ use model::command::{Command, DeadLetterReason, DecodeError, IndexRows, Origin, 
 use model::error::Error;
 use model::{MessageKey, clock};
 use ops::index::{self, FairRate};
-use ops::journal;
 use ops::persist::{self, CommandResult};
+use ops::{gaps, journal};
 use ports::{Deliveries, Delivery, Settlement, WorkerPorts};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use telemetry::{metrics, traces};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -36,12 +36,13 @@ const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .without_max_times();
 
 /// Consumes until `stop`, then finishes everything already delivered. `queue` is the name in logs
-/// and metrics.
+/// and metrics. The partitions of a queue share `turns`.
 pub async fn consume(
     ports: WorkerPorts,
     queue: Queue,
     mut deliveries: Box<dyn Deliveries>,
     limits: BatchLimits,
+    turns: Turns,
     stop: CancellationToken,
 ) {
     let mut pauses = PAUSES.build();
@@ -55,17 +56,20 @@ pub async fn consume(
         let is_idle = storing.batches.load(Ordering::Relaxed) == 0;
         let collecting = async {
             if is_idle {
-                batch::collect(&mut *deliveries, limits, previous, &mut batch).await
+                batch::collect(&mut *deliveries, limits, previous, &mut batch).await;
             } else {
-                batch::collect_full(&mut *deliveries, limits, &mut batch).await
+                batch::collect_full(&mut *deliveries, limits, &mut batch).await;
             }
+            let turn = turns.wait().await;
+            batch::take_waiting(&mut *deliveries, limits, &mut batch);
+            turn
         };
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            () = collecting, if may_start => {
+            turn = collecting, if may_start => {
                 let batch = std::mem::take(&mut batch).deliveries;
-                in_progress.push(process_batch(&ports, queue, &rate, batch, storing.begin()));
+                in_progress.push(process_batch(&ports, queue, &rate, batch, storing.begin(turn)));
             }
             () = storing.ended.notified() => {}
             Some(processed) = in_progress.next() => {
@@ -88,7 +92,8 @@ pub async fn consume(
             return;
         }
         let batch = std::mem::take(&mut batch).deliveries;
-        let processed = process_batch(&ports, queue, &rate, batch, storing.begin()).await;
+        let begun = storing.begin(turns.wait().await);
+        let processed = process_batch(&ports, queue, &rate, batch, begun).await;
         if !processed.pause(queue, &mut pauses).is_zero() {
             // A backend is unavailable, so the remaining deliveries would fail as well. They stay
             // in the queue.
@@ -106,18 +111,24 @@ struct Storing {
 }
 
 impl Storing {
-    fn begin(&self) -> StoringBatch<'_> {
+    fn begin(&self, turn: OwnedSemaphorePermit) -> StoringBatch<'_> {
         self.batches.fetch_add(1, Ordering::Relaxed);
-        StoringBatch(self)
+        StoringBatch {
+            storing: self,
+            _turn: turn,
+        }
     }
 }
 
-struct StoringBatch<'a>(&'a Storing);
+struct StoringBatch<'a> {
+    storing: &'a Storing,
+    _turn: OwnedSemaphorePermit,
+}
 
 impl Drop for StoringBatch<'_> {
     fn drop(&mut self) {
-        self.0.batches.fetch_sub(1, Ordering::Relaxed);
-        self.0.ended.notify_one();
+        self.storing.batches.fetch_sub(1, Ordering::Relaxed);
+        self.storing.ended.notify_one();
     }
 }
 
@@ -161,7 +172,7 @@ async fn process_batch(
     batch: Vec<Delivery>,
     storing: StoringBatch<'_>,
 ) -> ProcessedBatch {
-    let (size, started) = (batch.len(), Instant::now());
+    let (size, started, now) = (batch.len(), Instant::now(), clock::now());
     let envelopes = batch
         .iter()
         .filter_map(|delivery| delivery.envelope.as_ref().ok());
@@ -187,7 +198,8 @@ async fn process_batch(
         }
         match command {
             Ok(Command::IndexRows(IndexRows { rows, .. })) => to_index.push((rows, settlement)),
-            Ok(command) => {
+            Ok(mut command) => {
+                gaps::flag_if_late(&mut command, now);
                 commands.push(command);
                 to_store.push(settlement);
             }

@@ -1,14 +1,14 @@
 //! Starts all tasks of a worker in one process, and stops them in order.
 
 use crate::alternating::AlternatingDeliveries;
-use crate::batch::BatchLimits;
+use crate::batch::{BatchLimits, Turns};
 use crate::consume::consume;
 use crate::journal::check_journal;
 use crate::supervise::supervise;
 use crate::upkeep;
-use model::clock;
 use model::command::Queue;
 use model::error::Error;
+use model::{Partitions, clock};
 use ops::gaps;
 use ports::WorkerPorts;
 use std::time::Duration;
@@ -77,8 +77,9 @@ pub async fn start(
         );
     }
     let (stop, stop_indexing) = (CancellationToken::new(), CancellationToken::new());
-    let storing = [Queue::Chats, Queue::Messages]
-        .map(|queue| spawn_consumer(ports, queue, STORE_BATCH, &stop));
+    let storing = [Queue::Chats, Queue::Messages].into_iter();
+    let storing = storing.flat_map(|queue| spawn_consumers(ports, queue, STORE_BATCH, &stop));
+    let storing = storing.collect();
     let background = vec![
         spawn_task("fold_and_purge", ports, &stop, move |ports, stop| {
             upkeep::fold_and_purge(ports, fold_interval, stop)
@@ -98,14 +99,22 @@ pub async fn start(
     // The index has one writer, so both of its queues share batches.
     let queue = Queue::Indexing;
     let indexing = spawn_task(queue.name(), ports, &stop_indexing, move |ports, stop| {
-        let [regular, bulk] = [queue, Queue::BulkIndexing].map(|one| ports.subscriber.consume(one));
+        let [regular, bulk] =
+            [queue, Queue::BulkIndexing].map(|one| ports.subscriber.consume(one, 0));
         let both = Box::new(AlternatingDeliveries::new(regular, bulk));
-        consume(ports, queue, both, INDEX_BATCH, stop)
+        consume(
+            ports,
+            queue,
+            both,
+            INDEX_BATCH,
+            Turns::new(INDEX_BATCH),
+            stop,
+        )
     });
     Ok(WorkerTasks {
         stop_indexing,
         stop,
-        storing: storing.into(),
+        storing,
         background,
         indexing: vec![indexing],
     })
@@ -116,11 +125,12 @@ pub async fn start(
 pub fn start_consumers(ports: &WorkerPorts, queues: &[Queue]) -> WorkerTasks {
     let (stop, stop_indexing) = (CancellationToken::new(), CancellationToken::new());
     let storing = queues.iter().filter(|queue| !queue.is_for_index());
-    let storing = storing.map(|queue| spawn_consumer(ports, *queue, REMOTE_STORE_BATCH, &stop));
+    let storing =
+        storing.flat_map(|queue| spawn_consumers(ports, *queue, REMOTE_STORE_BATCH, &stop));
     let storing = storing.collect();
     let indexing = queues.iter().filter(|queue| queue.is_for_index());
-    let indexing =
-        indexing.map(|queue| spawn_consumer(ports, *queue, REMOTE_INDEX_BATCH, &stop_indexing));
+    let indexing = indexing
+        .flat_map(|queue| spawn_consumers(ports, *queue, REMOTE_INDEX_BATCH, &stop_indexing));
     let indexing = indexing.collect();
     let journal = ports.journal.clone();
     let checking = journal
@@ -139,16 +149,26 @@ pub fn start_consumers(ports: &WorkerPorts, queues: &[Queue]) -> WorkerTasks {
     }
 }
 
-fn spawn_consumer(
+/// One for each partition of the queue, so that a batch has applications of only one.
+fn spawn_consumers(
     ports: &WorkerPorts,
     queue: Queue,
     limits: BatchLimits,
     stop: &CancellationToken,
-) -> Task {
-    spawn_task(queue.name(), ports, stop, move |ports, stop| {
-        let deliveries = ports.subscriber.consume(queue);
-        consume(ports, queue, deliveries, limits, stop)
-    })
+) -> Vec<Task> {
+    let partitions = match queue {
+        Queue::Messages => ports.subscriber.partitions(),
+        _ => Partitions::ONE,
+    };
+    let turns = Turns::new(limits);
+    let spawn = |partition| {
+        let turns = turns.clone();
+        spawn_task(queue.name(), ports, stop, move |ports, stop| {
+            let deliveries = ports.subscriber.consume(queue, partition);
+            consume(ports, queue, deliveries, limits, turns.clone(), stop)
+        })
+    };
+    partitions.all().map(spawn).collect()
 }
 
 fn spawn_task<F>(

@@ -13,6 +13,8 @@ use tokio_util::sync::CancellationToken;
 const GAP_INTERVAL: Duration = Duration::from_secs(60);
 /// Quotas need the next fold, so a long purge is interrupted for it.
 const PURGE_BUDGET: Duration = Duration::from_secs(1);
+/// For each of the other jobs.
+const BUDGET: Duration = Duration::from_secs(20);
 /// Time between two audits of all counts.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
@@ -30,19 +32,19 @@ pub(crate) async fn fold_and_purge(
 }
 
 async fn fold_and_purge_once(ports: &WorkerPorts) -> Result<(), Error> {
-    counts::fold(&*ports.store).await?;
+    counts::fold(&*ports.store, BUDGET).await?;
     counts::purge(&*ports.store, &*ports.publisher, PURGE_BUDGET).await?;
     Ok(())
 }
 
 pub(crate) async fn explain_gaps(ports: WorkerPorts, stop: CancellationToken) {
     let (upkeep, numbers, subscriber) = (&*ports.store, &*ports.numbers, &*ports.subscriber);
-    let pass = || gaps::run_pass(upkeep, numbers, subscriber, clock::now());
+    let pass = || gaps::run_pass(upkeep, numbers, subscriber, clock::now(), BUDGET);
     repeat("explaining gaps", GAP_INTERVAL, &stop, pass).await;
 }
 
 pub(crate) async fn remove_old_changes(ports: WorkerPorts, stop: CancellationToken) {
-    let pass = || live::remove_old_changes(&*ports.store, clock::now());
+    let pass = || live::remove_old_changes(&*ports.store, clock::now(), BUDGET);
     repeat("removing old changes", GAP_INTERVAL, &stop, pass).await;
 }
 

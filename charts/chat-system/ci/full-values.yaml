@@ -7,6 +7,7 @@ image:
 logLevel: Debug
 dataPrefix: acme
 numbering: {mode: MySQL}
+partitions: 16
 journal: {enabled: true, maxAgeSeconds: 2592000, maxSize: 20Gi}
 mysql:
   passwordSecretRef: {name: passwords, key: chat}

@@ -3,6 +3,7 @@ CHAT_LISTEN: 0.0.0.0:8080
 CHAT_ADMIN_LISTEN: 0.0.0.0:8081
 CHAT_KEY_PREFIX: {{ .Values.dataPrefix | quote }}
 CHAT_NUMBERING: {{ .Values.numbering.mode | lower | quote }}
+CHAT_PARTITIONS: {{ .Values.partitions | quote }}
 {{- with .Values.journal }}
 CHAT_JOURNAL: {{ .enabled | ternary "on" "off" | quote }}
 CHAT_JOURNAL_MAX_AGE_SECONDS: {{ int64 .maxAgeSeconds | quote }}

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
@@ -17,12 +18,30 @@ const MAX_REQUESTS: usize = 128;
 /// A larger request is processed alone.
 const MAX_BYTES: usize = 64 * 1024;
 
+/// After this time a batch no longer counts for `Turns`, so that one queue that hangs does not
+/// delay the others.
+const MAX_TURN: Duration = Duration::from_millis(10);
+
 /// Processes requests in batches. Clones share the batches.
 pub(crate) struct Batcher<Q, R>(Arc<Shared<Q, R>>);
 
 struct Shared<Q, R> {
     process: Box<dyn Fn(Vec<Q>) -> BoxFuture<'static, Vec<R>> + Send + Sync>,
     queue: Mutex<Queue<Q, R>>,
+    turns: Option<Turns>,
+}
+
+/// Lets only `MAX_CONCURRENT` batches of several batchers start at a time, so that the others grow
+/// meanwhile. Otherwise the same load would be spread over many small batches.
+#[derive(Clone)]
+#[expect(clippy::disallowed_types, reason = "no callers share this semaphore")]
+pub(crate) struct Turns(Arc<tokio::sync::Semaphore>);
+
+impl Default for Turns {
+    #[expect(clippy::disallowed_types, reason = "no callers share this semaphore")]
+    fn default() -> Self {
+        Self(Arc::new(tokio::sync::Semaphore::new(MAX_CONCURRENT)))
+    }
 }
 
 struct Queue<Q, R> {
@@ -50,7 +69,19 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
     where
         F: Future<Output = Vec<R>> + Send + 'static,
     {
+        Self::with_turns(None, process)
+    }
+
+    /// The same for one of several batchers that share a server.
+    pub(crate) fn with_turns<F>(
+        turns: Option<Turns>,
+        process: impl Fn(Vec<Q>) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Vec<R>> + Send + 'static,
+    {
         Self(Arc::new(Shared {
+            turns,
             process: Box::new(move |requests| process(requests).boxed()),
             queue: Mutex::new(Queue {
                 waiting: VecDeque::new(),
@@ -81,6 +112,10 @@ async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
         // Tasks that are ready to run may submit requests too. Otherwise the first one would get a
         // batch of its own.
         yield_now().await;
+        let turn = match &shared.turns {
+            Some(Turns(turns)) => turns.acquire().await.ok(),
+            None => None,
+        };
         let Some(batch) = shared.next_batch() else {
             return;
         };
@@ -89,7 +124,15 @@ async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
             .map(|waiting| (waiting.request, waiting.reply))
             .unzip();
         let processing = AssertUnwindSafe(async { (shared.process)(requests).await });
-        let results = processing.catch_unwind().await.unwrap_or_default();
+        let mut processing = std::pin::pin!(processing.catch_unwind());
+        let results = tokio::select! {
+            results = &mut processing => results,
+            () = async { tokio::time::sleep(MAX_TURN).await }, if turn.is_some() => {
+                drop(turn);
+                processing.await
+            }
+        };
+        let results = results.unwrap_or_default();
         for (reply, result) in replies.into_iter().zip(results) {
             // This fails if the caller has stopped waiting.
             let _ = reply.send(result);
@@ -170,7 +213,6 @@ pub(crate) fn group<Q: Clone + Eq + std::hash::Hash>(
 mod tests {
     use super::*;
     use futures::future::join_all;
-    use std::time::Duration;
     use tokio::sync::Semaphore;
     use tokio::time::timeout;
 
@@ -252,6 +294,23 @@ mod tests {
         };
         let ended = timeout(Duration::from_secs(10), all_end).await;
         ended.expect("a task without requests ends");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batchers_take_turns_and_one_that_hangs_loses_its_turn() {
+        let (turns, start) = (Turns::default(), tokio::time::Instant::now());
+        let submit = |hangs| {
+            let batcher = Batcher::with_turns(Some(turns.clone()), move |_: Vec<()>| async move {
+                if hangs {
+                    std::future::pending::<()>().await;
+                }
+                vec![start.elapsed()]
+            });
+            tokio::spawn(async move { batcher.submit((), 0).await })
+        };
+        let _hanging = [true; MAX_CONCURRENT].map(submit);
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        assert_eq!(submit(false).await.unwrap(), Some(MAX_TURN));
     }
 
     #[tokio::test]

@@ -35,8 +35,6 @@ const ID_INTERVAL: Duration = Duration::from_secs(2);
 /// The settings of a process, apart from the addresses of the servers.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterSettings {
-    /// The maximum number of database connections.
-    pub connections: u32,
     /// Numbers reserved at a time; the same in all processes.
     pub number_block: u32,
     /// How many processes share the rate limits.
@@ -60,7 +58,7 @@ pub struct Cluster {
 
 /// Must be called inside a tokio runtime. Fails only if an address or a setting is not valid.
 pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Cluster> {
-    let store = open_mysql(&mysql_settings(servers, settings.connections))?;
+    let store = open_mysql(&mysql_settings(servers))?;
     let identity = store.identity().clone();
     let queue = RabbitQueue::open(RabbitSettings {
         endpoint: servers.rabbitmq.clone(),
@@ -69,6 +67,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         declares: settings.declares,
         max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
         journal: servers.journal,
+        partitions: servers.partitions,
     })?;
     let journal = queue.journal();
     let store = match &journal {
@@ -76,6 +75,7 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         None => store,
     };
     let index = ElasticIndex::open(&servers.elasticsearch, &servers.key_prefix)?
+        .with_layout(servers.index_layout)
         .of_system(identity.clone());
     let redis = servers
         .redis
@@ -159,11 +159,12 @@ async fn read_system_id(store: SqlStore) {
 }
 
 /// The database settings alone, for programs that migrate the schema.
-pub fn mysql_settings(servers: &Servers, connections: u32) -> MysqlSettings {
+pub fn mysql_settings(servers: &Servers) -> MysqlSettings {
     MysqlSettings {
         endpoint: servers.mysql.clone(),
         ca_file: servers.mysql_ca_file.as_ref().map(PathBuf::from),
-        connections,
+        connections: servers.mysql_connections,
+        partitions: servers.partitions,
     }
 }
 

@@ -26,7 +26,7 @@ use admission::Pool;
 use alias::{Alias, WriteOutcome};
 use async_trait::async_trait;
 use indices::{IndexState, Indices};
-use model::endpoint::Endpoint;
+use model::endpoint::{Endpoint, IndexLayout};
 use model::error::{Error, Result};
 use model::{ChatKey, InvalidValue, MessageKey, Millis, PoolKind, Uid};
 use names::Names;
@@ -57,6 +57,7 @@ pub struct ElasticIndex {
     identity: Option<Identity>,
     /// Made when the names are known.
     inner: Arc<OnceLock<Inner>>,
+    layout: IndexLayout,
     check_interval: Duration,
     searches: Pool,
 }
@@ -90,6 +91,7 @@ impl ElasticIndex {
             names,
             identity: None,
             inner: Arc::default(),
+            layout: IndexLayout::DEFAULT,
             check_interval: CHECK_INTERVAL,
             searches: Pool::new(PoolKind::Searches, MAX_SEARCHES),
         })
@@ -100,6 +102,16 @@ impl ElasticIndex {
     pub fn of_system(self, identity: Identity) -> Self {
         Self {
             identity: Some(identity),
+            inner: Arc::default(),
+            ..self
+        }
+    }
+
+    /// For indices that are created from now on.
+    #[must_use]
+    pub fn with_layout(self, layout: IndexLayout) -> Self {
+        Self {
+            layout,
             inner: Arc::default(),
             ..self
         }
@@ -131,7 +143,7 @@ impl ElasticIndex {
             Inner {
                 in_use: Alias::new(self.server.clone(), names.in_use()),
                 next: Alias::new(self.server.clone(), names.next()),
-                indices: Indices::new(self.server.clone(), names),
+                indices: Indices::new(self.server.clone(), names, self.layout),
                 last_check: Mutex::new(None),
             }
         }))

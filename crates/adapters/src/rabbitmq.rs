@@ -6,11 +6,13 @@
 //! connections are opened in the background and reopened after a loss, so servers and programs may
 //! start in any order.
 
+mod backlog;
 mod connection;
 mod consumer;
 mod dead_letter_headers;
 mod dead_letters;
 mod deliveries;
+mod fair_rate;
 mod journal;
 mod management;
 mod message;
@@ -25,24 +27,23 @@ mod topology;
 mod topology_check;
 
 pub use dead_letters::{DeadLetter, DeadLetterFilter};
-pub use management::Depth;
 
-use crate::batcher::Batcher;
+use crate::batcher::{Batcher, Turns};
 use crate::identity::Identity;
 use admission::Pool;
 use async_trait::async_trait;
 use connection::{Broker, Link};
-use deliveries::Commands;
+use deliveries::{Commands, Isolation};
+use fair_rate::FairRate;
 use management::Management;
 use model::command::Queue;
 use model::endpoint::{Endpoint, JournalLimits};
 use model::error::{Error, Result};
-use model::{Millis, PoolKind, clock};
+use model::{Partitions, PoolKind};
 use notifications::Notifications;
-use ports::{Deliveries, Subscriber};
+use ports::{Backlog, Deliveries, Subscriber};
 use publish::{Channels, PublishOutcome, SLOTS, batcher};
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -62,7 +63,7 @@ pub struct RabbitSettings {
     /// virtual host of this system.
     pub identity: Identity,
     /// `https://user:password@host:port` of the management API. Without it the program cannot find
-    /// out whether the queues are idle, and numbers that were never stored stay unexplained.
+    /// out whether the queues are replicated, nor change the limits of the journal.
     pub management: Option<Endpoint>,
     /// Whether this program declares missing exchanges and queues. Workers do, the API does not.
     pub declares: bool,
@@ -71,6 +72,7 @@ pub struct RabbitSettings {
     pub max_queue_bytes: u64,
     /// `None` if the journal is off.
     pub journal: Option<JournalLimits>,
+    pub partitions: Partitions,
 }
 
 impl RabbitSettings {
@@ -87,18 +89,17 @@ struct Inner {
     broker: Broker,
     publishing: Link,
     channels: Arc<Channels>,
-    /// By `Queue`, in the order of `Queue::ALL`. Commands that wait at the same time are published
-    /// as one message.
-    batchers: [Batcher<Vec<u8>, PublishOutcome>; Queue::ALL.len()],
+    /// By the name of the queue. Commands that wait at the same time are published as one message.
+    batchers: HashMap<&'static str, Batcher<Vec<u8>, PublishOutcome>>,
+    fair_rate: FairRate,
     slots: Pool,
     /// Made with the first consumer.
     consuming: OnceLock<Link>,
     topology: TopologyCheck,
     management: Option<Management>,
     notifications: Notifications,
-    /// The latest time at which all queues are known to have been idle.
-    last_idle: AtomicI64,
-    warned: AtomicBool,
+    /// Shared by the consumers of all partitions.
+    isolation: Arc<Isolation>,
     stop: CancellationToken,
     _stops_when_dropped: DropGuard,
 }
@@ -120,13 +121,18 @@ impl RabbitQueue {
             Limits {
                 max_queue_bytes: settings.max_queue_bytes,
                 journal: settings.journal,
+                partitions: settings.partitions,
             },
             stop.clone(),
         );
         let channels = Arc::new(Channels::new(publishing.clone(), topology.clone()));
+        let queues = topology::queues(settings.partitions).into_iter();
+        let turns = Turns::default();
+        let batchers = queues.map(|queue| (queue, batcher(queue, channels.clone(), turns.clone())));
         let inner = Inner {
             broker,
-            batchers: Queue::ALL.map(|queue| batcher(queue, channels.clone())),
+            batchers: batchers.collect(),
+            fair_rate: FairRate::default(),
             slots: Pool::new(PoolKind::Commands, SLOTS),
             channels,
             publishing,
@@ -134,8 +140,7 @@ impl RabbitQueue {
             topology,
             management,
             notifications: Notifications::default(),
-            last_idle: AtomicI64::new(i64::MIN),
-            warned: AtomicBool::new(false),
+            isolation: Arc::default(),
             _stops_when_dropped: stop.clone().drop_guard(),
             stop,
         };
@@ -158,14 +163,6 @@ impl RabbitQueue {
         let connection = self.connection().await?;
         let checked = self.inner.topology.check(&connection).await;
         checked.map_err(|problem| self.inner.not_set_up(&problem))
-    }
-
-    /// The number of messages in each queue, some seconds old. `None` without a management API.
-    pub async fn depths(&self) -> Result<Option<Vec<Depth>>> {
-        match &self.inner.management {
-            Some(management) => management.depths().await.map(Some),
-            None => Ok(None),
-        }
     }
 
     /// How many more members the cluster could give each queue and stream. Empty without a
@@ -194,6 +191,10 @@ impl RabbitQueue {
 }
 
 impl Inner {
+    fn partitions(&self) -> Partitions {
+        self.topology.limits.partitions
+    }
+
     fn consuming(&self) -> Link {
         let link = self.consuming.get_or_init(|| {
             Link::supervise(
@@ -226,28 +227,15 @@ impl Inner {
 
 #[async_trait]
 impl Subscriber for RabbitQueue {
-    fn consume(&self, queue: Queue) -> Box<dyn Deliveries> {
-        Box::new(Commands::consume(&self.inner, queue))
+    fn partitions(&self) -> Partitions {
+        self.inner.partitions()
     }
 
-    async fn was_idle_since(&self, moment: Millis) -> Result<bool> {
-        let inner = &self.inner;
-        let was_idle = || inner.last_idle.load(Ordering::Relaxed) >= moment.get();
-        let Some(management) = &inner.management else {
-            if !inner.warned.swap(true, Ordering::Relaxed) {
-                tracing::warn!(
-                    "CHAT_RABBITMQ_MANAGEMENT_URL is not set, so gaps (numbers that were never stored) stay unexplained"
-                );
-            }
-            return Ok(false);
-        };
-        if was_idle() {
-            return Ok(true);
-        }
-        let now = clock::now();
-        if let Some(at) = management::last_idle(&management.depths().await?, now) {
-            inner.last_idle.fetch_max(at.get(), Ordering::Relaxed);
-        }
-        Ok(was_idle())
+    fn consume(&self, queue: Queue, partition: u32) -> Box<dyn Deliveries> {
+        Box::new(Commands::consume(&self.inner, queue, partition))
+    }
+
+    async fn backlog(&self) -> Result<Backlog> {
+        self.read_backlog().await
     }
 }

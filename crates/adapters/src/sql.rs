@@ -1,10 +1,13 @@
 //! The store: `Applications`, `Members`, `Reader`, `GlobalReader`, `Writer`, `ChangeLog`,
 //! `Webhooks`, `Sequences`, `Upkeep` and `Commits` in SQL.
 //!
-//! One implementation over sqlx's `Any` driver. Apart from opening and migrating a database, all
-//! differences between databases are in `Dialect`. Statements use no RETURNING and no INSERT
-//! IGNORE, and an upsert only to add to a number (`Dialect::or_add_to_count`): a SELECT or a
-//! `Conflict` shows which rows exist.
+//! One implementation for SQLite, MySQL, MariaDB and Vitess. Apart from opening and migrating a
+//! database, all differences are in `Dialect`. Statements use no RETURNING and no INSERT IGNORE: a
+//! SELECT or a `Conflict` shows which rows exist.
+//!
+//! For Vitess, every statement about an application names its `app_id`. A statement that locks rows
+//! stays within one partition, because no shard would notice a deadlock with another one. A
+//! subquery that has to read the same snapshot takes `app_id` from the outer query.
 
 mod applications;
 mod bind;
@@ -13,9 +16,11 @@ mod changes;
 mod commits;
 mod decode;
 mod dialect;
+mod driver;
 mod fold;
 mod gaps;
 mod global_reader;
+mod journal_cursor;
 mod journaled;
 mod keys;
 mod limits;
@@ -30,15 +35,17 @@ mod purge;
 mod purge_cursors;
 mod read_positions;
 mod reader;
+mod removal;
 mod restore;
 mod rows;
 mod schema;
 mod sequences;
-#[cfg(feature = "embedded")]
 mod sqlite;
 mod statement;
+mod sweeps;
 mod tx;
 mod upkeep;
+mod watermarks;
 mod webhooks;
 mod window;
 mod writer;
@@ -50,20 +57,18 @@ pub use mysql::{
 };
 pub use numbers::SqlNumbers;
 pub use restore::RaisedSequences;
-#[cfg(feature = "embedded")]
 pub use sqlite::{backup, open_sqlite};
 
 use crate::batcher::Batcher;
 use crate::identity::Identity;
 use bind::Bind;
 use dialect::Dialect;
+use driver::Row;
 use model::error::{Error, Result};
-use model::{AppId, Uid};
+use model::{AppId, Partitions, Uid};
 use pool::Connections;
 use ports::{Journal, Store, StoredRequest};
 use read_positions::ReadPosition;
-use sqlx::Any;
-use sqlx::any::AnyRow;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -75,7 +80,7 @@ pub struct SqlStore {
     reads: Connections,
     writes: Connections,
     backend: Backend,
-    stored_requests: Batcher<Uid, Result<Option<(AppId, StoredRequest)>>>,
+    stored_requests: Batcher<(AppId, Uid), Result<Option<StoredRequest>>>,
     read_positions: Batcher<ReadPosition, Result<bool>>,
     journal: Option<Arc<dyn Journal>>,
 }
@@ -92,6 +97,7 @@ struct Backend {
     /// Sends when another server has become the primary. `None` without a server.
     failovers: Option<watch::Sender<()>>,
     statement_timeout: Duration,
+    partitions: Partitions,
     /// Stays unknown for a database in this process.
     identity: Identity,
 }
@@ -132,8 +138,6 @@ impl Backend {
         }
     }
 }
-
-type SqlQuery = sqlx::query::Query<'static, Any, sqlx::any::AnyArguments>;
 
 impl Store for SqlStore {}
 
@@ -176,7 +180,7 @@ impl SqlStore {
             .await
     }
 
-    async fn fetch_all(&self, sql: impl Into<String>, values: impl Bind) -> Result<Vec<AnyRow>> {
+    async fn fetch_all(&self, sql: impl Into<String>, values: impl Bind) -> Result<Vec<Row>> {
         let mut session = self.backend.session(&self.reads).await?;
         session.fetch_all(sql, values).await
     }
@@ -185,7 +189,7 @@ impl SqlStore {
         &self,
         sql: impl Into<String>,
         values: impl Bind,
-    ) -> Result<Option<AnyRow>> {
+    ) -> Result<Option<Row>> {
         let mut session = self.backend.session(&self.reads).await?;
         session.fetch_optional(sql, values).await
     }

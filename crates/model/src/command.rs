@@ -6,10 +6,11 @@
 
 use crate::{
     AppId, ChatKey, Content, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata, Millis, Name,
-    Rev, Uid, text_bytes,
+    Partitions, Rev, Uid, text_bytes,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::sync::LazyLock;
 use strum::{IntoStaticStr, VariantNames};
 use tokio::time::Instant;
 
@@ -110,10 +111,10 @@ pub struct CreateMessage {
     /// The creation time that an import specified; otherwise equal to `accepted_at`.
     pub created_at: Millis,
     pub accepted_at: Millis,
-    /// The number was taken by an earlier request with the same idempotency key, so it may have
-    /// been recorded as a gap since.
+    /// The number was taken long ago, or by an earlier request with the same idempotency key. So it
+    /// may have been recorded as a gap since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub retried: bool,
+    pub late: bool,
 }
 
 /// `None` leaves a field unchanged, `Some(None)` clears it.
@@ -156,7 +157,8 @@ pub struct IndexRows {
     pub accepted_at: Millis,
 }
 
-/// The queues for commands. `name` is the name of the queue in the broker.
+/// The queues for commands. `name` is the name in logs and metrics, and that of the queue in the
+/// broker, except for `Messages`: see `message_queues`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, VariantNames)]
 pub enum Queue {
     #[strum(serialize = "chat.chats")]
@@ -185,6 +187,17 @@ impl Queue {
     pub const fn name(self) -> &'static str {
         Self::VARIANTS[self as usize]
     }
+}
+
+/// The broker's queues for the messages of a partition: `chat.messages.3` and, for what an
+/// application sends beyond a fair rate, `chat.messages.3.bulk`.
+pub fn message_queues(partition: u32) -> [&'static str; 2] {
+    static NAMES: LazyLock<Vec<[String; 2]>> = LazyLock::new(|| {
+        let name = Queue::Messages.name();
+        let names = |partition| ["", ".bulk"].map(|end| format!("{name}.{partition}{end}"));
+        Partitions::MAX.all().map(names).collect()
+    });
+    NAMES[partition as usize].each_ref().map(String::as_str)
 }
 
 /// The queue for commands whose own queue did not exist when they were published.

@@ -1,6 +1,7 @@
 //! The URL of a server with its credentials, and which certificates are trusted.
 
 use crate::InvalidValue;
+use crate::Partitions;
 use secrecy::{ExposeSecret, SecretString};
 use std::net::Ipv6Addr;
 
@@ -8,6 +9,8 @@ use std::net::Ipv6Addr;
 #[derive(Clone, Debug)]
 pub struct Servers {
     pub mysql: Endpoint,
+    /// The most that one process opens.
+    pub mysql_connections: u32,
     pub rabbitmq: Endpoint,
     pub rabbitmq_management: Option<Endpoint>,
     /// Always set when `numbering` is `Redis`.
@@ -18,11 +21,30 @@ pub struct Servers {
     /// The prefix of all keys in Redis and of the names of search indices.
     pub key_prefix: String,
     pub numbering: Numbering,
+    pub partitions: Partitions,
+    pub index_layout: IndexLayout,
     /// `None` if the journal is off.
     pub journal: Option<JournalLimits>,
     /// The file from which the `Trust::ca_pem` of `mysql` was read. The MySQL driver reads the file
     /// itself.
     pub mysql_ca_file: Option<String>,
+}
+
+/// How a new search index is spread over the nodes of Elasticsearch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IndexLayout {
+    /// All documents of an application are in one of them.
+    pub shards: u32,
+    /// Further copies of each shard, as far as there are nodes for them.
+    pub replicas: u32,
+}
+
+impl IndexLayout {
+    /// Enough for several hundred million messages.
+    pub const DEFAULT: Self = Self {
+        shards: 4,
+        replicas: 1,
+    };
 }
 
 /// How much the journal keeps. Its oldest entries go when either limit is reached.

@@ -420,7 +420,7 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// The value of the column `sequences.scope`: `<app>:c`, `<app>:m:<chat>`, `<app>:r:<chat>`.
+    /// For logs: `<app>:c`, `<app>:m:<chat>`, `<app>:r:<chat>`.
     pub fn key(self) -> String {
         match self {
             Self::Chats(app) => format!("{}:c", app.0),
@@ -439,22 +439,6 @@ impl Scope {
     /// What is numbered, for logs and metrics.
     pub fn kind(self) -> &'static str {
         self.into()
-    }
-
-    pub fn parse(key: &str) -> Option<Self> {
-        let mut parts = key.split(':');
-        let app = AppId(parts.next()?.parse().ok()?);
-        let kind = parts.next()?;
-        let chat = match parts.next() {
-            Some(number) => Some(app.chat(Number::new(number.parse().ok()?)?)),
-            None => None,
-        };
-        match (kind, chat, parts.next()) {
-            ("c", None, None) => Some(Self::Chats(app)),
-            ("m", Some(chat), None) => Some(Self::Messages(chat)),
-            ("r", Some(chat), None) => Some(Self::Revs(chat)),
-            _ => None,
-        }
     }
 }
 
@@ -501,21 +485,6 @@ mod tests {
         assert_eq!(moment.to_rfc3339(), "2026-01-02T03:04:05.678Z");
         assert_eq!(Millis::parse_rfc3339("1969-12-31T23:59:59Z"), None);
         assert_eq!(Millis::parse_rfc3339("yesterday"), None);
-    }
-
-    #[test]
-    fn a_scope_parses_back_from_its_key() {
-        let chat = AppId(7).chat(Number::new(9).unwrap());
-        for scope in [
-            Scope::Chats(chat.app),
-            Scope::Messages(chat),
-            Scope::Revs(chat),
-        ] {
-            assert_eq!(Scope::parse(&scope.key()), Some(scope));
-        }
-        for key in ["", "7", "7:c:9", "7:m", "7:m:0", "7:m:9:9", "7:x:9", "a:c"] {
-            assert_eq!(Scope::parse(key), None, "{key}");
-        }
     }
 
     #[test]

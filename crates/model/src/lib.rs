@@ -14,6 +14,7 @@ pub mod journal;
 mod metadata;
 mod network;
 mod objects;
+mod partitions;
 mod pools;
 pub mod rates;
 pub mod rows;
@@ -39,6 +40,7 @@ pub use objects::{
     Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
     Page, Quota, State, Usage, text_bytes,
 };
+pub use partitions::Partitions;
 pub use pools::PoolKind;
 pub use system_id::SystemId;
 pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};

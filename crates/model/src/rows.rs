@@ -194,9 +194,9 @@ pub struct Keys {
     /// Rows with these keys; for an alias also the row that it resolves to.
     pub messages: BTreeSet<MessageKey>,
     /// Message rows with these uids, whatever their keys are.
-    pub uids: BTreeSet<Uid>,
-    /// Keys of retried creates, whose numbers may have been recorded as gaps.
-    pub retried: BTreeSet<MessageKey>,
+    pub uids: BTreeSet<(AppId, Uid)>,
+    /// Keys of creates whose numbers may have been recorded as gaps.
+    pub late: BTreeSet<MessageKey>,
     /// Edits and deletes with a condition, which may have been checked before.
     pub preconditions: BTreeSet<(ChatKey, Rev)>,
 }
@@ -210,7 +210,7 @@ pub struct ExistingRows {
     /// Those of `Keys::parents` that exist.
     pub parents: HashSet<ChatKey>,
     pub messages: HashMap<MessageKey, MessageRow>,
-    /// New numbers for retried creates whose own number was recorded as a gap.
+    /// New numbers for late creates whose own number was recorded as a gap.
     pub renumbered: HashMap<MessageKey, Number>,
     /// Those of `Keys::preconditions` that were checked, and whether they held.
     pub preconditions: HashMap<(ChatKey, Rev), bool>,

@@ -75,6 +75,6 @@ pub fn text_message(key: MessageKey, uid: Uid, text: &str, accepted_at: Millis) 
         fixed: FixedFields::default(),
         created_at: accepted_at,
         accepted_at,
-        retried: false,
+        late: false,
     }
 }

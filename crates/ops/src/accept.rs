@@ -107,8 +107,8 @@ impl Attempt {
         if accepted.replayed {
             return Ok(accepted);
         }
-        let retried = earlier == EarlierRequest::Unconfirmed;
-        let command = new.into_command(accepted, fingerprint, retried, self.accepted_at);
+        let late = earlier == EarlierRequest::Unconfirmed;
+        let command = new.into_command(accepted, fingerprint, late, self.accepted_at);
         self.publish(slot, taken, accepted, command).await?;
         if let Scope::Chats(app) = scope {
             // Before the response, because the client may send a message to the chat at once.

@@ -3,6 +3,7 @@
 //!
 //! Every function may run in any number of processes at once and may be interrupted at any point.
 
+use crate::budget::{none_if_zero, repeat_within};
 use crate::index;
 use model::clock;
 use model::error::Result;
@@ -25,8 +26,8 @@ const REMOVE_AFTER_MS: i64 = 60_000;
 /// conditions are kept as long.
 pub(crate) const KEEP_KEYS_MS: i64 = 30 * 24 * 60 * 60 * 1_000;
 
-/// Folds the ledger; returns the number of folded rows.
-pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {
+/// Folds the ledger, for at most about `budget`; returns the number of folded rows.
+pub async fn fold(upkeep: &dyn Upkeep, budget: Duration) -> Result<u64> {
     let started = Instant::now();
     let mut folded = 0;
     loop {
@@ -34,7 +35,7 @@ pub async fn fold(upkeep: &dyn Upkeep) -> Result<u64> {
         folded += u64::from(rows);
         // On a busy system the ledger is never empty, and the purge that follows the fold would
         // never begin.
-        if rows < FOLD_ROWS {
+        if rows < FOLD_ROWS || started.elapsed() >= budget {
             break;
         }
     }
@@ -74,25 +75,6 @@ async fn purge_step(upkeep: &dyn Upkeep, publisher: &dyn Publisher) -> Result<Op
     Ok((purged.rows > 0 || !next.steps.is_empty()).then_some(purged.rows))
 }
 
-async fn none_if_zero(rows: impl Future<Output = Result<u32>>) -> Result<Option<u32>> {
-    Ok(Some(rows.await?).filter(|rows| *rows > 0))
-}
-
-/// Repeats `step` until it returns `None` or `budget` is used up. Returns the sum of its rows.
-async fn repeat_within<F>(budget: Duration, step: impl Fn() -> F) -> Result<u64>
-where
-    F: Future<Output = Result<Option<u32>>>,
-{
-    let (started, mut total) = (Instant::now(), 0);
-    while let Some(rows) = step().await? {
-        total += u64::from(rows);
-        if started.elapsed() >= budget {
-            break;
-        }
-    }
-    Ok(total)
-}
-
 /// Compares the counts of chats and messages with their rows. With `repair`, corrects each wrong
 /// count.
 pub async fn audit(upkeep: &dyn Upkeep, repair: bool) -> Result<(u64, Vec<Drift>)> {
@@ -112,16 +94,5 @@ pub async fn audit(upkeep: &dyn Upkeep, repair: bool) -> Result<(u64, Vec<Drift>
             Some(next) => after = Some(next),
             None => return Ok((checked, drifts)),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_job_stops_after_the_step_that_uses_up_its_budget() {
-        let rows = repeat_within(Duration::ZERO, || async { Ok(Some(7)) }).await;
-        assert_eq!(rows.unwrap(), 7);
     }
 }

@@ -2,13 +2,21 @@
 //! cause. Nothing else adds gaps to that ledger.
 //!
 //! A missing number may belong to a command that is still in a queue. So a pass first marks the
-//! last assigned number of a scope. A later pass explains the numbers up to that mark, once a grace
-//! period has passed and all queues were idle at some time since.
+//! last assigned number of a scope. A later pass explains the numbers up to that mark, once workers
+//! have received everything that was accepted up to a grace period after it. A worker may still
+//! hold such a create. It is then `late`, and is stored under a new number.
+//!
+//! A pass looks only at scopes that have changed. A number that was never stored changes nothing if
+//! no message follows it, so each pass also looks at one page of all scopes.
 
+use crate::budget::repeat_within;
+use crate::counts::KEEP_KEYS_MS;
+use model::command::Command;
 use model::error::Result;
-use model::{Gap, GapCause, Millis, Number};
+use model::{Gap, GapCause, Millis, Number, Scope};
 use ports::retry::retry;
 use ports::{Explanation, Numbers, Subscriber, Upkeep, Watermark};
+use std::time::{Duration, Instant};
 use telemetry::metrics;
 
 /// How long a command may take to be stored. Only after that time does a missing number count as a
@@ -21,48 +29,98 @@ const SCOPES_PER_PAGE: u32 = 500;
 /// About how many gaps are recorded in one transaction.
 const GAPS_PER_TRANSACTION: usize = 1_000;
 const NUMBERS_PER_PAGE: u32 = 10_000;
+/// How many scopes and how many gaps a pass looks at, although they have not changed.
+pub const SWEPT_ROWS: u32 = 5_000;
 
-/// Runs one pass over all scopes; returns how many numbers were recorded as gaps.
+/// Lets the worker check whether the number of a create has become a gap, if it is old enough for
+/// that. Half of the grace period is left for its transaction, and for clocks that differ.
+pub fn flag_if_late(command: &mut Command, now: Millis) {
+    if let Command::CreateMessage(create) = command {
+        create.late |= create.accepted_at.plus(GRACE_MS / 2) < now;
+    }
+}
+
+/// Runs one pass; returns how many numbers were recorded as gaps. Explaining and marking each stop
+/// after `budget`, and the next pass continues them.
 pub async fn run_pass(
     ledger: &dyn Upkeep,
     numbers: &dyn Numbers,
     subscriber: &dyn Subscriber,
     now: Millis,
+    budget: Duration,
 ) -> Result<u64> {
+    let explained = explain_marked(ledger, subscriber, now, budget).await?;
+    repeat_within(budget, || mark_changed(ledger, numbers, now)).await?;
+    let idle = retry(|| ledger.sweep(SWEPT_ROWS)).await?;
+    let last = last_assigned(numbers, &idle).await?.into_iter().zip(&idle);
+    let unexplained = last.filter(|((_, last), watermark)| *last > watermark.explained);
+    let seen: Vec<_> = unexplained.map(|(seen, _)| seen).collect();
+    retry(|| ledger.set_marks(&seen, now)).await?;
+    retry(|| ledger.trim_gaps(SWEPT_ROWS, now.plus(-KEEP_KEYS_MS))).await?;
+    Ok(explained)
+}
+
+/// Explains the numbers up to each mark that is old enough, the oldest first. An application with
+/// dead letters is left out, because they may be sent again.
+async fn explain_marked(
+    ledger: &dyn Upkeep,
+    subscriber: &dyn Subscriber,
+    now: Millis,
+    budget: Duration,
+) -> Result<u64> {
+    // Without such a mark, the broker is not asked.
+    if ledger
+        .marked(now.plus(-GRACE_MS), None, 1)
+        .await?
+        .is_empty()
+    {
+        return Ok(0);
+    }
+    let backlog = subscriber.backlog().await?;
+    let through = backlog.oldest.unwrap_or(now).min(now).plus(-GRACE_MS);
     let mut explanations = Explanations::for_ledger(ledger);
-    let mut after = None;
-    loop {
-        let scopes = ledger.unexplained(after, SCOPES_PER_PAGE).await?;
+    let (mut after, mut started) = (None, None);
+    while started.is_none_or(|started: Instant| started.elapsed() < budget) {
+        let scopes = ledger
+            .marked(through, after.as_ref(), SCOPES_PER_PAGE)
+            .await?;
         let Some(last) = scopes.last() else { break };
-        after = Some(last.scope);
-        let mut seen = Vec::new();
+        after = Some(*last);
         for watermark in &scopes {
-            let explained = match watermark.seen {
-                None => watermark.explained,
-                Some((seen, at)) => {
-                    let grace_is_over = now.get() - at.get() >= GRACE_MS;
-                    if !grace_is_over || !subscriber.was_idle_since(at).await? {
-                        continue;
-                    }
-                    explain(&mut explanations, watermark, seen, false, now).await?;
-                    seen
-                }
-            };
-            let last_assigned = numbers.last_assigned(watermark.scope).await?;
-            let last_assigned = last_assigned.min(watermark.high);
-            if last_assigned > explained {
-                seen.push((watermark.scope, last_assigned));
+            if let Some((seen, _)) = watermark.seen
+                && !backlog.dead_letters.contains(&watermark.scope.app())
+            {
+                // Those that are left out must not use up the budget of each pass.
+                started.get_or_insert_with(Instant::now);
+                explain(&mut explanations, watermark, seen, false, now).await?;
             }
         }
-        // Write the explanations before the new marks: a scope takes a new mark only after its old
-        // one was explained.
         explanations.write().await?;
-        if !seen.is_empty() {
-            retry(|| ledger.set_marks(&seen, now)).await?;
-        }
     }
-    retry(|| ledger.trim_gaps()).await?;
     Ok(explanations.numbers)
+}
+
+/// Marks one page of the scopes that have changed. `None` if that was the last one.
+async fn mark_changed(
+    ledger: &dyn Upkeep,
+    numbers: &dyn Numbers,
+    now: Millis,
+) -> Result<Option<u32>> {
+    let scopes = ledger.changed(SCOPES_PER_PAGE).await?;
+    let seen = last_assigned(numbers, &scopes).await?;
+    retry(|| ledger.set_marks(&seen, now)).await?;
+    Ok((scopes.len() == SCOPES_PER_PAGE as usize).then_some(SCOPES_PER_PAGE))
+}
+
+async fn last_assigned(
+    numbers: &dyn Numbers,
+    watermarks: &[Watermark],
+) -> Result<Vec<(Scope, u64)>> {
+    let scopes: Vec<Scope> = watermarks.iter().map(|watermark| watermark.scope).collect();
+    let last = numbers.last_assigned_in(&scopes).await?;
+    let at_most_high =
+        |(it, last): (&Watermark, Option<u64>)| (it.scope, last.unwrap_or(it.high).min(it.high));
+    Ok(watermarks.iter().zip(last).map(at_most_high).collect())
 }
 
 /// Explains all gaps at the start of a process that has exclusive use of the store and has not
@@ -84,24 +142,20 @@ pub async fn explain_all_at_start(ledger: &dyn Upkeep, now: Millis) -> Result<u6
     }
 }
 
-/// The number of scopes whose gaps should have been explained long ago. The cause is a queue that
-/// is never idle, or passes that fail or are suspended.
+/// The number of scopes whose gaps should have been explained long ago. The cause is a dead letter,
+/// a queue without workers, or passes that fail or are suspended.
 pub async fn overdue(ledger: &dyn Upkeep, now: Millis) -> Result<u64> {
     let (mut overdue, mut after) = (0, None);
     loop {
-        let scopes = ledger.unexplained(after, SCOPES_PER_PAGE).await?;
+        let scopes = ledger
+            .marked(now.plus(-OVERDUE_MS), after.as_ref(), SCOPES_PER_PAGE)
+            .await?;
         let Some(last) = scopes.last() else {
             return Ok(overdue);
         };
-        after = Some(last.scope);
-        let late = scopes.iter().filter(|watermark| is_overdue(watermark, now));
-        overdue += late.count() as u64;
+        after = Some(*last);
+        overdue += scopes.len() as u64;
     }
-}
-
-fn is_overdue(watermark: &Watermark, now: Millis) -> bool {
-    let seen = watermark.seen;
-    seen.is_some_and(|(_, at)| now.get() - at.get() > OVERDUE_MS)
 }
 
 /// Writes the explanations of many scopes in one transaction, because every chat in use needs one.
@@ -237,7 +291,6 @@ fn gaps((from, to): (u64, u64), jumps: &[u64], noted_at: Millis) -> impl Iterato
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{AppId, Scope};
 
     #[test]
     fn missing_ranges_lie_between_the_present_numbers() {
@@ -262,20 +315,5 @@ mod tests {
             causes((3, 513), &[256, 512]),
             [(3, 512, lost), (513, 513, voided)]
         );
-    }
-
-    #[test]
-    fn a_scope_is_overdue_after_more_than_a_day() {
-        const HOUR: i64 = 60 * 60 * 1_000;
-        let after = |hours: i64| {
-            let watermark = Watermark {
-                scope: Scope::Chats(AppId::from_stored(1)),
-                high: 256,
-                explained: 3,
-                seen: Some((7, Millis::new(0))),
-            };
-            is_overdue(&watermark, Millis::new(hours * HOUR))
-        };
-        assert_eq!([1, 25, 27].map(after), [false, false, true]);
     }
 }

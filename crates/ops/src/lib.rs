@@ -7,6 +7,7 @@
 
 mod accept;
 mod applications;
+mod budget;
 mod changes;
 mod chats;
 pub mod counts;

@@ -21,10 +21,12 @@ pub(crate) use hub::Hub;
 pub use listener::{Listener, Next};
 pub(crate) use membership::Membership;
 
+use crate::budget::{none_if_zero, repeat_within};
 use model::error::Result;
 use model::{AppId, EventId, Millis};
 use ports::retry::retry;
 use ports::{ChangeLog, Upkeep};
+use std::time::Duration;
 
 /// How long changes stay in the log, in milliseconds: 7 days.
 const KEEP_CHANGES_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
@@ -63,8 +65,12 @@ pub(crate) async fn events_after(
 
 /// Removes changes from the logs once the next one is older than 7 days. A reader that has seen
 /// everything can therefore be away for 7 days, however old the last change is.
-pub async fn remove_old_changes(upkeep: &dyn Upkeep, now: Millis) -> Result<()> {
+pub async fn remove_old_changes(upkeep: &dyn Upkeep, now: Millis, budget: Duration) -> Result<()> {
     let before = now.plus(-KEEP_CHANGES_MS);
-    while retry(|| upkeep.remove_changes(REMOVED_ENTRIES, before)).await? > 0 {}
-    Ok(())
+    let step = || {
+        none_if_zero(retry(move || {
+            upkeep.remove_changes(REMOVED_ENTRIES, before)
+        }))
+    };
+    repeat_within(budget, step).await.map(drop)
 }

@@ -141,7 +141,7 @@ impl NewObject {
         self,
         Accepted { number, uid, .. }: Accepted,
         fingerprint: Option<Fingerprint>,
-        retried: bool,
+        late: bool,
         accepted_at: Millis,
     ) -> Command {
         match self {
@@ -162,7 +162,7 @@ impl NewObject {
                 fixed: new.fixed,
                 created_at: new.created_at.map_or(accepted_at, |at| at.min(accepted_at)),
                 accepted_at,
-                retried,
+                late,
             }),
         }
     }

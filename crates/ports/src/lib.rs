@@ -38,7 +38,7 @@ pub use journal::{
 pub use limiting::Limiter;
 pub use members::Members;
 pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};
-pub use queues::{Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
+pub use queues::{Backlog, Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
 pub use search::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild,

@@ -31,6 +31,15 @@ pub trait Numbers: Send + Sync {
     /// The last number assigned in `scope`, or an upper bound when that is not known; 0 if none
     /// was.
     async fn last_assigned(&self, scope: Scope) -> Result<u64>;
+    /// The same for many scopes, with few calls to a server. `None`: every number that was reserved
+    /// may have been assigned.
+    async fn last_assigned_in(&self, scopes: &[Scope]) -> Result<Vec<Option<u64>>> {
+        let mut last = Vec::with_capacity(scopes.len());
+        for scope in scopes {
+            last.push(Some(self.last_assigned(*scope).await?));
+        }
+        Ok(last)
+    }
     /// Returns unused numbers to the store where that is safe, and waits until claims are settled.
     /// Called once, after the last `take`.
     async fn close(&self) -> Result<()>;

@@ -1,9 +1,10 @@
 //! Publishing commands to a queue and consuming them.
 
 use async_trait::async_trait;
-use model::Millis;
 use model::command::{DeadLetterReason, DecodeError, Envelope, Queue};
 use model::error::{Error, Result};
+use model::{AppId, Millis, Partitions};
+use std::collections::HashSet;
 
 /// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be
 /// lost any more.
@@ -28,11 +29,22 @@ pub trait Slot: Send {
 /// The consuming side of the queue.
 #[async_trait]
 pub trait Subscriber: Send + Sync {
-    /// Deliveries of one queue. Several consumers of one queue share its messages.
-    fn consume(&self, queue: Queue) -> Box<dyn Deliveries>;
-    /// Whether all queues were idle at some time since `moment`: no command was waiting and none
-    /// was unsettled.
-    async fn was_idle_since(&self, moment: Millis) -> Result<bool>;
+    /// The partitions of `Queue::Messages`. Every other queue has one.
+    fn partitions(&self) -> Partitions;
+    /// Deliveries of one partition of a queue. Several consumers share its messages.
+    fn consume(&self, queue: Queue, partition: u32) -> Box<dyn Deliveries>;
+    /// How far workers have come with the confirmed commands that they have to store.
+    async fn backlog(&self) -> Result<Backlog>;
+}
+
+/// Confirmed commands that no worker has received yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// When the first command in any queue was accepted, at the earliest. 0 if that is not known;
+    /// `None` if no command waits.
+    pub oldest: Option<Millis>,
+    /// The applications that have dead letters.
+    pub dead_letters: HashSet<AppId>,
 }
 
 #[async_trait]

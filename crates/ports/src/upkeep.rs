@@ -39,22 +39,37 @@ pub trait Upkeep: Send + Sync {
 
     // The ledger of gaps: numbers that were assigned but never stored.
 
-    /// Scopes of chats and messages that have unexplained numbers, ordered by key.
+    /// All scopes of chats and messages that have reserved numbers which are not explained, ordered
+    /// by application.
     async fn unexplained(&self, after: Option<Scope>, limit: u32) -> Result<Vec<Watermark>>;
-    /// Marks the last assigned number of each scope, as of `now`, in one transaction. A scope whose
-    /// earlier mark is not explained yet keeps that mark.
+    /// Those without a mark among the next `limit` scopes of any kind. The position is stored, and
+    /// starts again after the last scope.
+    async fn sweep(&self, limit: u32) -> Result<Vec<Watermark>>;
+    /// Scopes without a mark that were explained, or whose new rows were folded, since their last
+    /// `set_marks`.
+    async fn changed(&self, limit: u32) -> Result<Vec<Watermark>>;
+    /// Scopes with a mark from `through` or earlier, the oldest first.
+    async fn marked(
+        &self,
+        through: Millis,
+        after: Option<&Watermark>,
+        limit: u32,
+    ) -> Result<Vec<Watermark>>;
+    /// Marks the last assigned number of each scope, as of `now`, unless it is explained. A scope
+    /// whose earlier mark is not explained yet keeps that mark.
     async fn set_marks(&self, seen: &[(Scope, u64)], now: Millis) -> Result<()>;
     /// Numbers in `(lo, hi]` whose row is not a stub, in ascending order, at most `limit`.
     async fn present(&self, scope: Scope, lo: u64, hi: u64, limit: u32) -> Result<Vec<u64>>;
     /// Jumps in `(lo, hi]` in ascending order: ends of blocks whose rest was lost (see
     /// `Sequences::reserve`).
     async fn jumps(&self, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u64>>;
-    /// In one transaction and in order: records the gaps, without the numbers that became rows
-    /// meanwhile; removes stubs in these gaps; and marks everything up to `through` as explained. A
-    /// mark above `through` is kept.
+    /// For each, in one transaction: records the gaps, without the numbers that became rows
+    /// meanwhile, and marks everything up to `through` as explained. A mark above `through` is
+    /// kept. So are stubs, for a create that arrives after all.
     async fn explain(&self, explanations: &[Explanation]) -> Result<()>;
-    /// Removes numbers from gaps if they were stored after all; returns how many numbers.
-    async fn trim_gaps(&self) -> Result<u64>;
+    /// Looks at the next `limit` gaps, like `sweep`. Removes numbers of messages that were stored
+    /// after all, and returns how many. Deletes the stubs in gaps from before `stubs_before`.
+    async fn trim_gaps(&self, limit: u32, stubs_before: Millis) -> Result<u64>;
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

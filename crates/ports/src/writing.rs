@@ -4,11 +4,15 @@ use crate::reading::StoredRequest;
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ExistingRows, Keys, Plan};
-use model::{Fingerprint, Number, Scope, TenantId, Uid};
+use model::{Fingerprint, Number, Partitions, Scope, TenantId, Uid};
 
 /// The only way in which chats and messages are created and changed, except by `Upkeep`.
 #[async_trait]
 pub trait Writer: Send + Sync {
+    /// The applications of one transaction should be in the same of these partitions.
+    fn partitions(&self) -> Partitions {
+        Partitions::ONE
+    }
     /// In one transaction: reads and locks the rows that `keys` names, lets `plan` decide what to
     /// write, writes it and commits durably. Returns the plan that was committed. `plan` may be
     /// called again with newer rows.

@@ -33,6 +33,7 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         ("CHAT_ADMIN_LISTEN", format!("0.0.0.0:{}", pod::ADMIN_PORT)),
         ("CHAT_KEY_PREFIX", spec.data_prefix.clone()),
         ("CHAT_NUMBERING", numbering(spec.numbering.mode).to_owned()),
+        ("CHAT_PARTITIONS", spec.partitions.to_string()),
         ("CHAT_JOURNAL", switch(spec.journal.enabled)),
         (
             "CHAT_JOURNAL_MAX_AGE_SECONDS",

@@ -76,7 +76,7 @@ pub struct Redis {
 pub struct Rabbitmq {
     /// Address with user, password and virtual host: amqps://user:password@host:5671/vhost. Instead of the key url, the Secret can have the keys host, port, username, password and vhost.
     pub url_secret_ref: SecretKey,
-    /// Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, reconciliation whether queues are idle, workers whether they lack members. Instead of the key url, the Secret can have the keys host, username and password.
+    /// Address of the management API, with a user tagged monitoring: https://user:password@host:15671. The operator reads the queue lengths, workers whether they lack members. Instead of the key url, the Secret can have the keys host, username and password.
     #[serde(rename = "managementURLSecretRef")]
     pub management_url_secret_ref: SecretKey,
     /// Encryption of the connections.

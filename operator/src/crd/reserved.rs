@@ -8,7 +8,7 @@ use serde_json::json;
 
 /// The settings that the operator sets, and the field that each is derived from. Users cannot set
 /// them.
-pub const OPERATOR_SETTINGS: [(&str, &str); 28] = [
+pub const OPERATOR_SETTINGS: [(&str, &str); 29] = [
     ("CHAT_LISTEN", "the Service"),
     ("CHAT_ADMIN_LISTEN", "the probes"),
     ("CHAT_MYSQL_URL", "spec.mysql.urlSecretRef"),
@@ -29,6 +29,7 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 28] = [
     ("CHAT_TLS_INSECURE", "the tls.mode of each server"),
     ("CHAT_KEY_PREFIX", "spec.dataPrefix"),
     ("CHAT_NUMBERING", "spec.numbering.mode"),
+    ("CHAT_PARTITIONS", "spec.partitions"),
     ("CHAT_JOURNAL", "spec.journal.enabled"),
     ("CHAT_JOURNAL_MAX_AGE_SECONDS", "spec.journal.maxAgeSeconds"),
     ("CHAT_JOURNAL_MAX_BYTES", "spec.journal.maxSize"),

@@ -24,7 +24,9 @@ fn response() -> Vec<Value> {
     vec![
         queue("chat.unrouted", 1, 0),
         queue("chat.chats", 7, 2),
-        queue("chat.messages", 1_000, 200),
+        queue("chat.messages.0", 600, 200),
+        queue("chat.messages.0.bulk", 100, 0),
+        queue("chat.messages.5.bulk", 300, 0),
         queue("chat.indexing", 0, 0),
         queue("chat.indexing.bulk", 0, 0),
         queue("chat.suspect", 30, 4),
@@ -65,7 +67,7 @@ fn the_metrics_of_a_role_are_the_sums_over_its_queues() {
     };
     let expected = [
         (Role::Chats, metrics(9, 100, 40)),
-        (Role::Messages, metrics(1_235, 300, 120)),
+        (Role::Messages, metrics(1_235, 500, 200)),
         (Role::Indexing, metrics(0, 200, 80)),
         (Role::Webhooks, metrics(0, 0, 0)),
     ];

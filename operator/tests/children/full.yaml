@@ -44,6 +44,7 @@ data:
   CHAT_LOG: info
   CHAT_NUMBERING: redis
   CHAT_PAGE: "on"
+  CHAT_PARTITIONS: "8"
   CHAT_PATH_PREFIX: /chat
   CHAT_RATE_LIMIT: general=100/s,create=50/s,key=5000/s,users=5000/s
   CHAT_TRUSTED_PROXIES: "1"
@@ -319,7 +320,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: ac403b99
+        chatsystem.io/settings-checksum: a855018d
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-chats
@@ -490,7 +491,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: ac403b99
+        chatsystem.io/settings-checksum: a855018d
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-messages
@@ -668,7 +669,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: ac403b99
+        chatsystem.io/settings-checksum: a855018d
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-indexing
@@ -839,7 +840,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: ac403b99
+        chatsystem.io/settings-checksum: a855018d
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-webhooks
@@ -1010,7 +1011,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: ac403b99
+        chatsystem.io/settings-checksum: a855018d
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: api

@@ -35,6 +35,7 @@ data:
   CHAT_LOG: info
   CHAT_NUMBERING: redis
   CHAT_PAGE: "off"
+  CHAT_PARTITIONS: "8"
   CHAT_RATE_LIMIT: general=100/s,create=50/s,key=5000/s,users=5000/s
   CHAT_TRUSTED_PROXIES: "1"
 metadata:
@@ -254,7 +255,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 69aa17d2
+        chatsystem.io/settings-checksum: 7ec5057c
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
@@ -389,7 +390,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 69aa17d2
+        chatsystem.io/settings-checksum: 7ec5057c
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
@@ -531,7 +532,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 69aa17d2
+        chatsystem.io/settings-checksum: 7ec5057c
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
@@ -666,7 +667,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 69aa17d2
+        chatsystem.io/settings-checksum: 7ec5057c
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
@@ -801,7 +802,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 69aa17d2
+        chatsystem.io/settings-checksum: 7ec5057c
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme

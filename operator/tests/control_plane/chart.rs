@@ -78,6 +78,7 @@ fn other_values() -> Value {
         "logLevel": "Debug",
         "dataPrefix": "acme",
         "numbering": { "mode": "MySQL" },
+        "partitions": 32,
         "journal": { "enabled": false, "maxAgeSeconds": 2_592_000, "maxSize": "512Mi" },
         "mysql": { "passwordSecretRef": password("mysql") },
         "redis": { "passwordSecretRef": password("redis"), "tls": { "mode": "Plaintext" } },

@@ -87,6 +87,19 @@ fn rules() -> Vec<Rule> {
             spec(json!({ "dataPrefix": "one" })),
         ),
         on_update(
+            "spec.partitions",
+            "partitions cannot be lowered",
+            nothing.clone(),
+            spec(json!({ "partitions": 4 })),
+            spec(json!({ "partitions": 16 })),
+        ),
+        on_create(
+            "spec.partitions",
+            "partitions must be 1, 2, 4",
+            spec(json!({ "partitions": 6 })),
+            spec(json!({ "partitions": 64 })),
+        ),
+        on_update(
             "spec.numbering.mode",
             "numbering.mode is immutable",
             nothing.clone(),

@@ -26,7 +26,7 @@ use std::time::Instant;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// A fake RabbitMQ management API. It reports a backlog in `chat.messages`, and that the other
+/// A fake RabbitMQ management API. It reports a backlog in `chat.messages.0`, and that the other
 /// queues are empty.
 #[derive(Clone)]
 pub(crate) struct FakeManagementApi {
@@ -95,7 +95,8 @@ async fn list_queues(
     }
     let names = [
         "chat.chats",
-        "chat.messages",
+        "chat.messages.0",
+        "chat.messages.0.bulk",
         "chat.suspect",
         "chat.unrouted",
         "chat.indexing",
@@ -105,7 +106,7 @@ async fn list_queues(
     let queues: Vec<Value> = names
         .iter()
         .map(|name| {
-            let ready = if *name == "chat.messages" { backlog } else { 0 };
+            let ready = if *name == "chat.messages.0" { backlog } else { 0 };
             json!({ "name": name, "state": "running", "messages_ready": ready, "messages_unacknowledged": 0 })
         })
         .collect();

@@ -1,6 +1,6 @@
 //! Accepting messages over HTTP, up to the confirm of the broker, compared with the unsafe baseline
 //! on the same servers. No worker runs, because the baseline has none; `drain` measures the
-//! workers.
+//! workers. The API writes its access log.
 
 use super::progress;
 use super::system::{KEYS_AND_RATE_LIMITS, System};
@@ -15,23 +15,34 @@ use crate::machine;
 use crate::results::Results;
 use crate::text::TextGenerator;
 use anyhow::{Result, ensure};
+use std::sync::Arc;
 use testkit::cluster::Role;
 
-pub(crate) const CONNECTIONS: [usize; 2] = [64, 256];
+const CONNECTIONS: [usize; 2] = [64, 256];
 const CHATS: u64 = 16;
 /// Prepared requests.
 const REQUESTS: usize = 4_096;
 /// Prepared requests with idempotency keys. Each key must be used only once, so there are more than
 /// the API can answer in one measurement.
 const KEYS: usize = 150_000;
-const MESSAGES: &str = "chat.messages";
+/// Applications among which the requests are spread in one measurement.
+pub(super) const APPLICATIONS: usize = 100;
 
 /// Returns the versions of the servers.
 pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Result<String> {
     let mut system = System::start(&KEYS_AND_RATE_LIMITS).await?;
     let servers = versions(&system).await;
     let application = Application::create(system.api()?, ADMIN_KEY, CHATS).await?;
+    let mut of_many = Vec::new();
+    for _ in 0..APPLICATIONS {
+        let application = Application::create(system.api()?, ADMIN_KEY, 1).await?;
+        of_many.push(application.create_in(1, &mut TextGenerator::new(1)));
+    }
+    let of_many = Arc::new(of_many);
     system.stop_workers().await?;
+    // The default, which tests turn off.
+    system.set_api("CHAT_LOG", "info").await?;
+    let application = application.at(system.api()?);
     let broker = system.broker().await?;
     broker.declare(unprotected::QUEUE).await?;
     let settings = system.cluster.settings().0.iter();
@@ -63,7 +74,7 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
                 results,
             )
             .await?;
-            broker.purge(MESSAGES).await?;
+            broker.purge_messages().await?;
 
             let key_prefix = format!("{round}-{connections}");
             let keyed = application.keyed_creates(KEYS, &key_prefix, &mut TextGenerator::new(2));
@@ -78,16 +89,20 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
                 results,
             );
             ensure!(responses.await? < KEYS as u64, "there were too few keys");
-            broker.purge(MESSAGES).await?;
+            broker.purge_messages().await?;
         }
-    }
-    system.set_api("CHAT_LOG", "info").await?;
-    let logged = application.at(system.api()?);
-    for round in 1..=workload.rounds {
-        progress(&format!("accept, round {round}, with access log"));
-        let name = "accept 64 with access log";
-        measure_once(&system, &logged, 64, &requests, name, workload, results).await?;
-        broker.purge(MESSAGES).await?;
+        let name = "accept 256 of many";
+        measure_once(
+            &system,
+            &application,
+            256,
+            &of_many,
+            name,
+            workload,
+            results,
+        )
+        .await?;
+        broker.purge_messages().await?;
     }
     Ok(servers)
 }

@@ -4,6 +4,8 @@ use anyhow::Result;
 use lapin::options::{QueueBindOptions, QueueDeclareOptions, QueuePurgeOptions};
 use lapin::types::{AMQPValue, FieldTable, LongString};
 use lapin::{Channel, Connection, ConnectionProperties};
+use model::Partitions;
+use model::command::{Queue, message_queues};
 
 pub(crate) struct Broker {
     connection: Connection,
@@ -53,6 +55,18 @@ impl Broker {
             )
             .await?;
         Ok(())
+    }
+
+    pub(crate) async fn purge_messages(&self) -> Result<()> {
+        for queue in Partitions::DEFAULT.all().flat_map(message_queues) {
+            self.purge(queue).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn purge_indexing(&self) -> Result<()> {
+        self.purge(Queue::Indexing.name()).await?;
+        self.purge(Queue::BulkIndexing.name()).await
     }
 
     pub(crate) async fn purge(&self, queue: &str) -> Result<()> {

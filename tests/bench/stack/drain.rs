@@ -17,6 +17,7 @@ use futures::{FutureExt, StreamExt};
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::FieldTable;
 use model::command::{self, Command};
+use model::{AppId, Partitions};
 use std::time::{Duration, Instant};
 use testkit::cluster::Role;
 
@@ -24,7 +25,6 @@ pub(super) const CHATS: u64 = 16;
 /// The batch size and the prefetch of the plain loop.
 const BATCH: usize = 500;
 const PREFETCH: u16 = 1_000;
-const QUEUE: &str = "chat.messages";
 const PLAIN_QUEUE: &str = "plain";
 const PLAIN_TABLE: &str = "plain_messages";
 /// The threads of MySQL that execute the statements of the worker, the only other client of its
@@ -54,7 +54,9 @@ pub(crate) async fn measure(
 
     let broker = system.broker().await?;
     broker.declare(PLAIN_QUEUE).await?;
-    broker.bind(PLAIN_QUEUE, "chat.cmd", QUEUE).await?;
+    for queue in command::message_queues(Partitions::DEFAULT.of(AppId::from_stored(app))) {
+        broker.bind(PLAIN_QUEUE, "chat.cmd", queue).await?;
+    }
     let publisher = CommandPublisher::connect(&system).await?;
     let mut text = TextGenerator::new(5);
     for round in 0..workload.rounds as u64 {
@@ -76,8 +78,7 @@ pub(crate) async fn measure(
             let stored = i64::try_from(stored)?;
             ensure!(count == stored, "{count} of {stored} rows in {table}");
         }
-        broker.purge("chat.indexing").await?;
-        broker.purge("chat.indexing.bulk").await?;
+        broker.purge_indexing().await?;
     }
     Ok(versions(&system).await)
 }
@@ -151,7 +152,7 @@ async fn statement_times_us(database: &mut Database) -> Result<(f64, f64)> {
     let log = format!(
         "SELECT CAST(SUM(sum_timer_execute) / 1000000 AS SIGNED) \
          FROM performance_schema.prepared_statements_instances \
-         WHERE (sql_text LIKE 'INSERT INTO feeds %' OR sql_text LIKE 'INSERT INTO changes %') \
+         WHERE (sql_text LIKE '% feeds %' OR sql_text LIKE 'INSERT INTO changes %') \
          AND owner_thread_id IN ({WORKER_THREADS})"
     );
     let all = format!(

@@ -10,7 +10,7 @@ use crate::results::Results;
 use adapters::sql::{MysqlSettings, open_mysql};
 use anyhow::{Result, ensure};
 use ops::counts;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Ledger rows to fold, distributed evenly over the chats.
 const ROWS: u64 = 100_000;
@@ -31,13 +31,14 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
         endpoint: plaintext(&address),
         ca_file: None,
         connections: CONNECTIONS,
+        partitions: model::Partitions::DEFAULT,
     })?;
     for round in 1..=workload.rounds {
         for chats in CHATS {
             progress(&format!("fold, round {round}, {chats} chats"));
             fill(&mut database, chats).await?;
             let start = Instant::now();
-            let folded = counts::fold(&store).await?;
+            let folded = counts::fold(&store, Duration::MAX).await?;
             let seconds = start.elapsed().as_secs_f64();
             ensure!(folded == ROWS, "{folded} rows instead of {ROWS}");
             results.add(&format!("fold {chats}"), "rows/s", ROWS as f64 / seconds);
@@ -51,9 +52,9 @@ async fn fill(database: &mut Database, chats: u64) -> Result<()> {
     for first in (0..ROWS).step_by(usize::try_from(ROWS_PER_STATEMENT)?) {
         let rows = first..first + ROWS_PER_STATEMENT;
         let rows: Vec<String> = rows
-            .map(|row| format!("(1,7,{},1,100)", row % chats + 1))
+            .map(|row| format!("({row},1,7,{},1,100)", row % chats + 1))
             .collect();
-        let insert = "INSERT INTO count_ledger (kind, app_id, chat_number, n, bytes) VALUES";
+        let insert = "INSERT INTO count_ledger (id, kind, app_id, chat_number, n, bytes) VALUES";
         database
             .execute(format!("{insert} {}", rows.join(",")))
             .await?;

@@ -178,10 +178,12 @@ async fn insert_counts(database: &mut Database, app: i64, messages: u64) -> Resu
             CONSTANT_CHAT => CONSTANT_MESSAGES,
             _ => messages_per_chat,
         };
-        let given = format!("INSERT INTO sequences (scope, hi) VALUES ('{app}:m:{chat}', {last})");
+        let given = format!(
+            "INSERT INTO sequences (app_id, kind, chat_number, hi) VALUES ({app}, 1, {chat}, {last})"
+        );
         database.execute(given).await?;
-        let counted = "INSERT INTO count_ledger (kind, app_id, chat_number, n, bytes) VALUES";
-        let counted = format!("{counted} (1, {app}, {chat}, {last}, 0)");
+        let counted = "INSERT INTO count_ledger (id, kind, app_id, chat_number, n, bytes) VALUES";
+        let counted = format!("{counted} ({chat}, 1, {app}, {chat}, {last}, 0)");
         database.execute(counted).await?;
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Memory of `chat-api` with many idle connections.
+//! Memory of the programs at rest, and of `chat-api` with many idle connections.
 
 use super::progress;
 use super::system::System;
@@ -12,15 +12,21 @@ use futures::{StreamExt, TryStreamExt, stream};
 use testkit::cluster::Role;
 
 const CONNECTIONS: usize = 10_000;
-const MAX_CONNECTIONS: &str = "20000";
+/// Without streams, because they would share the limit of open files.
+const SETTINGS: [(&str, &str); 2] = [("CHAT_MAX_CONNECTIONS", "15000"), ("CHAT_MAX_STREAMS", "0")];
 /// Connections that are opened or checked concurrently.
 const CONCURRENCY: usize = 64;
 
 /// Returns the versions of the servers.
 pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Result<String> {
     machine::raise_file_limit()?;
-    let mut system = System::start(&[("CHAT_MAX_CONNECTIONS", MAX_CONNECTIONS)]).await?;
+    let mut system = System::start(&SETTINGS).await?;
     let servers = versions(&system).await;
+    tokio::time::sleep(workload.rest).await;
+    for role in [Role::Chats, Role::Messages, Role::Indexing, Role::Upkeep] {
+        let name = format!("at rest, {role:?}");
+        results.add(&name, "MB", system.memory(role)?.resident_mb);
+    }
     system.stop_workers().await?;
     for round in 1..=workload.rounds {
         progress(&format!("idle, round {round}"));

@@ -51,7 +51,7 @@ pub(crate) async fn measure(
                 results,
             )
             .await?;
-            broker.purge("chat.messages").await?;
+            broker.purge_messages().await?;
 
             let creates = creates(*app, round, messages, &mut TextGenerator::new(5))?;
             let publisher = CommandPublisher::connect(system).await?;
@@ -60,8 +60,7 @@ pub(crate) async fn measure(
             system.stop(Role::Messages).await?;
             results.add(&format!("drain, {name}"), "rows/s", rate);
             results.add(&format!("drain cpu, {name}"), "us", cpu_us);
-            broker.purge("chat.indexing").await?;
-            broker.purge("chat.indexing.bulk").await?;
+            broker.purge_indexing().await?;
         }
         // Neither is always the first.
         systems.reverse();

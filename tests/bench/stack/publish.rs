@@ -27,6 +27,7 @@ impl CommandPublisher {
             endpoint: plaintext(system.setting("CHAT_MYSQL_URL")?),
             ca_file: None,
             connections: 1,
+            partitions: model::Partitions::DEFAULT,
         })?;
         let identity = Identity::known(store.system_id().await?);
         store.close().await;
@@ -37,6 +38,7 @@ impl CommandPublisher {
             declares: false,
             max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
             journal: None,
+            partitions: model::Partitions::DEFAULT,
         })?;
         let deadline = Instant::now() + CONNECT_TIMEOUT;
         while let Err(error) = queue.ready().await {

@@ -83,17 +83,27 @@ async fn measure_lags(application: &Application, round: usize) -> Result<Vec<Dur
         let create = application.create_with(1, &word);
         connection.request(&create, 201).await?;
         let answered = Instant::now();
-        let path = &application.path;
-        let search = get(&format!("{path}/chats/1/messages/search?query={word}"));
-        while answered.elapsed() < TIMEOUT {
-            let found: Value = serde_json::from_slice(connection.request(&search, 200).await?)?;
-            if found["total"].as_u64() > Some(0) {
-                break;
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        wait_until_found(&mut connection, application, &word).await?;
         lags.push(answered.elapsed());
         tokio::time::sleep(PROBE_INTERVAL).await;
     }
     Ok(lags)
+}
+
+/// Returns once a search in the first chat finds the word, or after `TIMEOUT`.
+pub(super) async fn wait_until_found(
+    connection: &mut Connection,
+    application: &Application,
+    word: &str,
+) -> Result<()> {
+    let (path, start) = (&application.path, Instant::now());
+    let search = get(&format!("{path}/chats/1/messages/search?query={word}"));
+    while start.elapsed() < TIMEOUT {
+        let found: Value = serde_json::from_slice(connection.request(&search, 200).await?)?;
+        if found["total"].as_u64() > Some(0) {
+            break;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
 }

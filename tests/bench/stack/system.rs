@@ -7,6 +7,7 @@ use crate::connection::{Connection, get};
 use crate::machine;
 use crate::server::Metrics;
 use anyhow::{Context, Result};
+use model::Partitions;
 use std::net::SocketAddr;
 use testkit::cluster::{Cluster, Role, Size};
 
@@ -37,7 +38,18 @@ impl System {
         settings: &[(&str, &str)],
         api_settings: &[(&str, &str)],
     ) -> Result<Self> {
-        let cluster = Cluster::start_replacing(|_| {}, ONE_OF_EACH, settings, api_settings).await;
+        Self::start_sized(ONE_OF_EACH, settings, api_settings).await
+    }
+
+    pub(crate) async fn start_sized(
+        size: Size,
+        settings: &[(&str, &str)],
+        api_settings: &[(&str, &str)],
+    ) -> Result<Self> {
+        // Tests have fewer than the default.
+        let partitions = Partitions::DEFAULT.count().to_string();
+        let settings = [&[("CHAT_PARTITIONS", &*partitions)], settings].concat();
+        let cluster = Cluster::start_replacing(|_| {}, size, &settings, api_settings).await;
         let cluster = cluster.context("no servers are running: run `make bench-stack`")?;
         Ok(Self { cluster })
     }
@@ -75,8 +87,8 @@ impl System {
     }
 
     pub(crate) async fn stop(&mut self, role: Role) -> Result<()> {
-        let member = self.member(role)?;
-        self.cluster.stop_members(&[member]).await;
+        let members = self.cluster.members(&[role]);
+        self.cluster.stop_members(&members).await;
         Ok(())
     }
 

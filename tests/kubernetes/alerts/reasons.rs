@@ -82,7 +82,7 @@ impl AlertTest {
             .clone()
             .expect("a cluster has queues");
         let invalid = Message {
-            routing_key: "chat.messages".to_owned(),
+            routing_key: "chat.messages.0".to_owned(),
             properties: json!({}),
             payload: "not a command".to_owned(),
         };
@@ -90,8 +90,8 @@ impl AlertTest {
         self.set_index_pipeline(&json!("missing")).await;
         self.limit_open_files().await;
         self.system.sql(
-            "INSERT INTO count_ledger (kind, app_id, chat_number, n, bytes) \
-             SELECT 1, app_id, chat_number, 7, 0 FROM messages LIMIT 1",
+            "INSERT INTO count_ledger (id, kind, app_id, chat_number, n, bytes) \
+             SELECT 1, 1, app_id, chat_number, 7, 0 FROM messages LIMIT 1",
         );
         let api = json!({ "env": [{ "name": "CHAT_MAX_STREAMS", "value": "0" }] });
         let spec = json!({ "api": api, "audit": { "schedule": "* * * * *" } });

@@ -96,6 +96,7 @@ pub(crate) async fn an_idempotency_key_used_concurrently_creates_one_application
     let fingerprint = Fingerprint::of(&[b"same"]);
     let news: Vec<NewApplication> = (0..8)
         .map(|_| NewApplication {
+            app: new_application().app.for_key(&key),
             idem_key: Some((key.clone(), fingerprint)),
             ..new_application()
         })
@@ -122,6 +123,8 @@ pub(crate) async fn a_taken_token_or_id_is_a_conflict_and_stores_nothing(store: 
     let first = new_application();
     store.create(&first).await;
     let same_token = NewApplication {
+        // In the same partition, because a shard knows only its own tokens.
+        app: model::AppId::from_stored(first.app.get() ^ 1 << 20),
         token: first.token,
         ..new_application()
     };

@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The current time in all these tests.
-pub(super) const NOW: Millis = Millis::new(1_700_000_000_000);
+pub(crate) const NOW: Millis = Millis::new(1_700_000_000_000);
 
 /// All ports of one store, independent of the adapter.
 #[derive(Clone)]
@@ -96,7 +96,7 @@ impl Store {
 
 /// A new application that only one test uses.
 #[derive(Clone)]
-pub(super) struct Tenant {
+pub(crate) struct Tenant {
     pub(super) store: Store,
     pub(super) id: TenantId,
     pub(super) token: Token,
@@ -114,7 +114,7 @@ impl Tenant {
     }
 
     /// A new application with chats 1 to `chats`.
-    pub(super) async fn with_chats(store: &Store, chats: u64) -> Self {
+    pub(crate) async fn with_chats(store: &Store, chats: u64) -> Self {
         let tenant = Self::new(store).await;
         let commands: Vec<Command> = (1..=chats)
             .map(|n| Command::CreateChat(create_chat(tenant.chat(n))))
@@ -123,11 +123,11 @@ impl Tenant {
         tenant
     }
 
-    pub(super) fn app(&self) -> AppId {
+    pub(crate) fn app(&self) -> AppId {
         self.id.app()
     }
 
-    pub(super) fn chat(&self, chat: u64) -> ChatKey {
+    pub(crate) fn chat(&self, chat: u64) -> ChatKey {
         self.app().chat(number(chat))
     }
 
@@ -135,7 +135,7 @@ impl Tenant {
         self.chat(chat).message(number(message))
     }
 
-    pub(super) async fn execute(
+    pub(crate) async fn execute(
         &self,
         commands: impl IntoIterator<Item = Command>,
     ) -> Vec<CommandOutcome> {
@@ -144,7 +144,7 @@ impl Tenant {
     }
 
     /// Stores messages with these numbers. The content of each message contains its number.
-    pub(super) async fn create_messages(
+    pub(crate) async fn create_messages(
         &self,
         chat: u64,
         numbers: impl IntoIterator<Item = u64>,

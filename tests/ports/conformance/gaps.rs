@@ -1,26 +1,26 @@
 //! Conformance tests for the ledger of gaps in `Upkeep`, and for the gap pass (`ops::gaps`) on top
 //! of it, one function per promise.
 //!
-//! The pass only needs `Numbers::last_assigned` and `Subscriber::was_idle_since`, which two small
+//! The pass only needs `Numbers::last_assigned` and `Subscriber::backlog`, which two small
 //! fakes provide.
 
 use super::fixture::{
-    NOW, Store, Tenant, create_message, edit_message, expect_live, number, retry,
+    NOW, Store, TIMEOUT, Tenant, create_message, edit_message, expect_live, number, retry,
 };
 use async_trait::async_trait;
 use model::GapCause::{self, BlockLost, Voided};
 use model::command::{Command, CreateMessage, Queue};
 use model::error::{Error, Result};
-use model::{ChatKey, Gap, Millis, Number, Scope, State, Uid};
-use ops::gaps::{GRACE_MS, explain_all_at_start, run_pass};
+use model::{ChatKey, Gap, Millis, Number, Partitions, Scope, State, Uid};
+use ops::gaps::{GRACE_MS, SWEPT_ROWS, explain_all_at_start, flag_if_late, run_pass};
 use ports::{
-    BlockRequest, Deliveries, Explanation, IdempotencyClaim, Lookup, NumberGrant, Numbers,
+    Backlog, BlockRequest, Deliveries, Explanation, IdempotencyClaim, Lookup, NumberGrant, Numbers,
     Subscriber, Watermark, Window,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Knows the last number given in each scope.
-struct FakeNumbers(BTreeMap<Scope, u64>);
+pub(crate) struct FakeNumbers(pub(crate) BTreeMap<Scope, u64>);
 
 #[async_trait]
 impl Numbers for FakeNumbers {
@@ -44,21 +44,20 @@ impl Numbers for FakeNumbers {
     }
 }
 
-/// Its queues were last at rest at this time.
-struct FakeSubscriber(Millis);
+pub(crate) struct FakeSubscriber(pub(crate) Backlog);
 
 #[async_trait]
 impl Subscriber for FakeSubscriber {
-    fn consume(&self, _: Queue) -> Box<dyn Deliveries> {
+    fn partitions(&self) -> Partitions {
+        Partitions::ONE
+    }
+    fn consume(&self, _: Queue, _: u32) -> Box<dyn Deliveries> {
         panic!("the gap pass consumes nothing")
     }
-    async fn was_idle_since(&self, moment: Millis) -> Result<bool> {
-        Ok(self.0 >= moment)
+    async fn backlog(&self) -> Result<Backlog> {
+        Ok(self.0.clone())
     }
 }
-
-const ALWAYS: Millis = Millis::new(i64::MAX);
-const NEVER: Millis = Millis::new(i64::MIN);
 
 async fn reserve(tenant: &Tenant, scope: Scope, size: u32, expected_lo: Option<u64>) {
     let request = BlockRequest {
@@ -90,18 +89,21 @@ async fn explain(store: &Store, scope: Scope, gaps: &[Gap], through: u64) {
     retry(|| store.upkeep.explain(&explanations)).await;
 }
 
-/// Runs one pass at `now`. The last number given in the scope is `given`, and the queues were last
-/// at rest at `at_rest`.
-async fn run_pass_at(store: &Store, scope: Scope, given: u64, at_rest: Millis, now: Millis) {
-    let numbers = FakeNumbers([(scope, given)].into());
-    let queues = FakeSubscriber(at_rest);
-    retry(|| run_pass(&*store.upkeep, &numbers, &queues, now)).await;
+/// Runs one pass at `now`, without a backlog. The last number given in the scope is `given`.
+async fn run_pass_at(store: &Store, scope: Scope, given: u64, now: Millis) {
+    run_pass_with(store, &[(scope, given)], Backlog::default(), now).await;
 }
 
-/// Runs two passes, one grace period apart, with queues at rest.
+async fn run_pass_with(store: &Store, given: &[(Scope, u64)], backlog: Backlog, now: Millis) {
+    let numbers = FakeNumbers(given.iter().copied().collect());
+    let queues = FakeSubscriber(backlog);
+    retry(|| run_pass(&*store.upkeep, &numbers, &queues, now, TIMEOUT)).await;
+}
+
+/// Runs two passes, one grace period apart.
 async fn run_two_passes(store: &Store, scope: Scope, given: u64) {
-    run_pass_at(store, scope, given, ALWAYS, NOW).await;
-    run_pass_at(store, scope, given, ALWAYS, NOW.plus(GRACE_MS)).await;
+    run_pass_at(store, scope, given, NOW).await;
+    run_pass_at(store, scope, given, NOW.plus(GRACE_MS)).await;
 }
 
 async fn watermark(store: &Store, scope: Scope) -> Option<Watermark> {
@@ -117,6 +119,10 @@ async fn watermark(store: &Store, scope: Scope) -> Option<Watermark> {
             return Some(found);
         }
     }
+}
+
+async fn trim_gaps(store: &Store, stubs_before: Millis) -> u64 {
+    retry(|| store.upkeep.trim_gaps(SWEPT_ROWS, stubs_before)).await
 }
 
 async fn gaps_of(tenant: &Tenant, chat: u64) -> Vec<(u64, u64, GapCause)> {
@@ -246,7 +252,6 @@ pub(crate) async fn scopes_are_listed_in_the_order_of_their_keys(store: Store) {
         listed.extend(page.into_iter().map(|found| found.scope));
     }
     listed.retain(|scope| scopes.contains(scope));
-    scopes.sort_by_key(|scope| scope.key());
     assert_eq!(listed, scopes);
 }
 
@@ -311,9 +316,9 @@ pub(crate) async fn a_row_that_is_stored_late_is_removed_from_its_gap(store: Sto
     };
     tenant.execute([Command::CreateMessage(alias)]).await;
     expect_live(tenant.read(1, 6).await);
-    assert_eq!(retry(|| store.upkeep.trim_gaps()).await, 3);
+    assert_eq!(trim_gaps(&store, NOW).await, 3);
     assert_eq!(gaps_of(&tenant, 1).await, [(2, 3, Voided), (5, 5, Voided)]);
-    assert_eq!(retry(|| store.upkeep.trim_gaps()).await, 0);
+    assert_eq!(trim_gaps(&store, NOW).await, 0);
 }
 
 pub(crate) async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(store: Store) {
@@ -323,7 +328,7 @@ pub(crate) async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(st
     run_two_passes(&store, scope, 6).await;
     let retried = |number| {
         Command::CreateMessage(CreateMessage {
-            retried: true,
+            late: true,
             ..create_message(tenant.message(1, number), "late")
         })
     };
@@ -350,7 +355,68 @@ pub(crate) async fn a_retried_create_whose_number_became_a_gap_gets_a_new_one(st
     );
 }
 
-pub(crate) async fn the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat_stays(
+pub(crate) async fn a_late_create_keeps_the_edits_and_deletes_that_came_before_it(store: Store) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    let scope = Scope::Messages(tenant.chat(1));
+    reserve(&tenant, scope, 10, None).await;
+    tenant
+        .execute([edit_message(tenant.message(1, 1), 1, "edited")])
+        .await;
+    tenant.delete_messages(1, 2, [2]).await;
+    run_two_passes(&store, scope, 2).await;
+    let late = [1, 2].map(|number| {
+        let mut create = Command::CreateMessage(create_message(tenant.message(1, number), "late"));
+        flag_if_late(&mut create, NOW.plus(GRACE_MS));
+        create
+    });
+    tenant.execute(late).await;
+    let edited = expect_live(tenant.read(1, 1).await);
+    assert_eq!(
+        (edited.number, edited.content.as_str()),
+        (number(11), "edited")
+    );
+    assert_eq!(tenant.read(1, 2).await, Lookup::Deleted);
+    assert_eq!(tenant.messages_count(1).await, 1);
+}
+
+pub(crate) async fn a_scope_has_changed_from_a_fold_until_it_is_marked(store: Store) {
+    let tenant = Tenant::with_chats(&store, 2).await;
+    let changed = async || {
+        let all = retry(|| store.upkeep.changed(SWEPT_ROWS)).await.into_iter();
+        let own = all.map(|it| it.scope).filter(|it| it.app() == tenant.app());
+        own.collect::<BTreeSet<_>>()
+    };
+    tenant.create_messages(2, [1]).await;
+    store.fold_in_one_transaction().await;
+    let (chats, messages) = (Scope::Chats(tenant.app()), Scope::Messages(tenant.chat(2)));
+    assert_eq!(changed().await, [chats, messages].into());
+    set_marks(&store, chats, 0, NOW).await;
+    set_marks(&store, messages, 1, NOW).await;
+    assert_eq!(changed().await, [].into());
+    explain(&store, messages, &[], 1).await;
+    assert_eq!(changed().await, [messages].into());
+}
+
+pub(crate) async fn a_sweep_continues_where_the_last_one_ended_and_then_starts_again(store: Store) {
+    let tenant = Tenant::with_chats(&store, 5).await;
+    let scopes: Vec<Scope> = (1..=5).map(|n| Scope::Messages(tenant.chat(n))).collect();
+    for scope in &scopes {
+        reserve(&tenant, *scope, 10, None).await;
+    }
+    let mut swept = Vec::new();
+    while swept.len() < 10 {
+        let page = retry(|| store.upkeep.sweep(2)).await;
+        assert!(page.len() <= 2);
+        swept.extend(
+            page.iter()
+                .map(|it| it.scope)
+                .filter(|it| scopes.contains(it)),
+        );
+    }
+    assert_eq!(swept[..10], scopes.repeat(2));
+}
+
+pub(crate) async fn the_stub_of_a_message_in_an_old_gap_is_removed_and_that_of_a_chat_stays(
     store: Store,
 ) {
     let tenant = Tenant::with_chats(&store, 1).await;
@@ -361,6 +427,7 @@ pub(crate) async fn the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat
         .await;
     run_two_passes(&store, messages, 3).await;
     assert_eq!(tenant.read(1, 2).await, Lookup::NeverStored(Voided));
+    trim_gaps(&store, NOW.plus(2 * GRACE_MS)).await;
     let keys = store
         .global_reader
         .message_keys(tenant.chat(1), 0, 10)
@@ -394,25 +461,24 @@ pub(crate) async fn a_chat_in_a_gap_has_no_lists(store: Store) {
 
 // ---------------------------------------------------------------------------------------- the pass
 
-pub(crate) async fn numbers_are_explained_only_after_the_grace_period_and_empty_queues(
+pub(crate) async fn numbers_are_explained_once_the_queues_are_a_grace_period_past_their_mark(
     store: Store,
 ) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
     tenant.create_messages(1, [2]).await;
-    run_pass_at(&store, scope, 3, ALWAYS, NOW).await;
-    assert_eq!(gaps_of(&tenant, 1).await, []);
-    run_pass_at(&store, scope, 9, ALWAYS, NOW.plus(GRACE_MS - 1)).await;
+    let since = |oldest| Backlog {
+        oldest: Some(NOW.plus(oldest)),
+        ..Backlog::default()
+    };
+    run_pass_at(&store, scope, 3, NOW).await;
+    run_pass_at(&store, scope, 9, NOW.plus(GRACE_MS - 1)).await;
     assert_eq!(gaps_of(&tenant, 1).await, [], "too early");
-    run_pass_at(&store, scope, 9, NEVER, NOW.plus(GRACE_MS)).await;
-    run_pass_at(&store, scope, 9, NOW.plus(-1), NOW.plus(2 * GRACE_MS)).await;
-    assert_eq!(
-        gaps_of(&tenant, 1).await,
-        [],
-        "the queues were not at rest since the mark"
-    );
-    run_pass_at(&store, scope, 9, NOW, NOW.plus(2 * GRACE_MS)).await;
+    let later = NOW.plus(2 * GRACE_MS);
+    run_pass_with(&store, &[(scope, 9)], since(GRACE_MS - 1), later).await;
+    assert_eq!(gaps_of(&tenant, 1).await, [], "a create may still wait");
+    run_pass_with(&store, &[(scope, 9)], since(GRACE_MS), later).await;
     let expected = [(1, 1, Voided), (3, 3, Voided)];
     assert_eq!(
         gaps_of(&tenant, 1).await,
@@ -422,6 +488,26 @@ pub(crate) async fn numbers_are_explained_only_after_the_grace_period_and_empty_
     assert_eq!(tenant.read(1, 4).await, Lookup::Absent);
 }
 
+pub(crate) async fn a_dead_letter_holds_up_only_the_gaps_of_its_application(store: Store) {
+    let (held, other) = (
+        Tenant::with_chats(&store, 1).await,
+        Tenant::with_chats(&store, 1).await,
+    );
+    let given = [&held, &other].map(|tenant| (Scope::Messages(tenant.chat(1)), 2));
+    for (scope, _) in given {
+        reserve(&held, scope, 10, None).await;
+    }
+    let backlog = Backlog {
+        oldest: None,
+        dead_letters: [held.app()].into(),
+    };
+    for now in [NOW, NOW.plus(GRACE_MS)] {
+        run_pass_with(&store, &given, backlog.clone(), now).await;
+    }
+    assert_eq!(gaps_of(&held, 1).await, []);
+    assert_eq!(gaps_of(&other, 1).await, [(1, 2, Voided)]);
+}
+
 pub(crate) async fn a_pass_continues_where_the_last_one_ended(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
@@ -429,9 +515,9 @@ pub(crate) async fn a_pass_continues_where_the_last_one_ended(store: Store) {
     tenant.create_messages(1, [1]).await;
     let mut now = NOW;
     for given in [2, 4, 4, 7] {
-        run_pass_at(&store, scope, given, ALWAYS, now).await;
+        run_pass_at(&store, scope, given, now).await;
         now = now.plus(GRACE_MS);
-        run_pass_at(&store, scope, given, ALWAYS, now).await;
+        run_pass_at(&store, scope, given, now).await;
     }
     let expected = [(2, 2, Voided), (3, 4, Voided), (5, 7, Voided)];
     assert_eq!(gaps_of(&tenant, 1).await, expected);
@@ -441,9 +527,9 @@ pub(crate) async fn a_pass_that_explained_numbers_marks_the_next_ones(store: Sto
     let tenant = Tenant::with_chats(&store, 1).await;
     let scope = Scope::Messages(tenant.chat(1));
     reserve(&tenant, scope, 10, None).await;
-    run_pass_at(&store, scope, 2, ALWAYS, NOW).await;
+    run_pass_at(&store, scope, 2, NOW).await;
     let later = NOW.plus(GRACE_MS);
-    run_pass_at(&store, scope, 7, ALWAYS, later).await;
+    run_pass_at(&store, scope, 7, later).await;
     let expected = Watermark {
         scope,
         high: 10,

@@ -47,7 +47,12 @@ async fn is_claimed(numbers: &dyn Numbers, scope: Scope, claim: IdempotencyClaim
 }
 
 async fn last_assigned(numbers: &dyn Numbers, scope: Scope) -> u64 {
-    numbers.last_assigned(scope).await.expect("last_assigned")
+    let last = numbers.last_assigned(scope).await.expect("last_assigned");
+    let other = Scope::Chats(model::AppId::from_random(rand::random()));
+    let both = numbers.last_assigned_in(&[other, scope]).await;
+    let both = both.expect("last_assigned_in");
+    assert_eq!((both[0].unwrap_or(0), both[1].unwrap_or(last)), (0, last));
+    last
 }
 
 /// The same claim, made so much later by the caller's clock that the first one is no longer in

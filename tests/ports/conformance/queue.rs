@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::join_all;
 use model::command::{Command, DeadLetterReason, Envelope, IndexRows, Origin, Queue, VERSION};
 use model::error::{Error, Result};
-use model::{AppId, ChatKey, MessageKey, Millis, clock};
+use model::{AppId, ChatKey, MessageKey, clock};
 use ports::{Deliveries, Delivery, Publisher, Slot, Subscriber};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -34,7 +34,7 @@ impl QueuePorts {
     }
 
     fn consume(&self, queue: Queue) -> Box<dyn Deliveries> {
-        self.subscriber.consume(queue)
+        self.subscriber.consume(queue, 0)
     }
 
     async fn slot(&self) -> Box<dyn Slot> {
@@ -363,38 +363,12 @@ pub(crate) async fn publish_slots_are_bounded_and_can_be_reused(queue: QueuePort
     slots.push(queue.slot().await);
 }
 
-pub(crate) async fn a_queue_with_an_unacknowledged_delivery_is_not_at_rest(queue: QueuePorts) {
-    let was_idle_since = |moment| {
-        let subscriber = queue.subscriber.clone();
-        async move {
-            subscriber
-                .was_idle_since(moment)
-                .await
-                .expect("was_idle_since")
-        }
-    };
-    let unused = "an unused queue is at rest";
-    eventually(unused, || was_idle_since(Millis::new(0))).await;
+pub(crate) async fn a_command_that_was_delivered_is_no_backlog(queue: QueuePorts) {
     let mut deliveries = queue.consume(Queue::Messages);
     let published = queue.publish(message(new_chat(), 1)).await;
     let delivery = next_delivery(&mut *deliveries).await;
-    let moment = clock::now().plus(1);
-    eventually("the clock passes `moment`", || async {
-        clock::now() > moment
-    })
-    .await;
-    assert!(
-        !was_idle_since(moment).await,
-        "a delivery is unacknowledged"
-    );
-    delivery.settlement.ack().await;
-    publish_result(published).await.expect("confirmed");
-    let acknowledged = "every delivery is acknowledged";
-    eventually(acknowledged, || was_idle_since(moment)).await;
-    // One moment of rest since `moment` is enough, even if new commands arrive later.
-    let published = queue.publish(message(new_chat(), 2)).await;
-    let delivery = next_delivery(&mut *deliveries).await;
-    assert!(was_idle_since(moment).await);
+    let backlog = queue.subscriber.backlog().await.expect("backlog");
+    assert_eq!(backlog, ports::Backlog::default());
     delivery.settlement.ack().await;
     publish_result(published).await.expect("confirmed");
 }

@@ -138,7 +138,7 @@ pub(crate) async fn folding_the_whole_ledger_ends_while_others_write_to_it(store
         }
     };
     let fold = async {
-        let folded = timeout(TIMEOUT, counts::fold(&*store.upkeep)).await;
+        let folded = timeout(TIMEOUT, counts::fold(&*store.upkeep, TIMEOUT)).await;
         done.store(true, Ordering::Relaxed);
         folded
     };

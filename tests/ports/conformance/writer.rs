@@ -311,7 +311,7 @@ pub(crate) async fn a_create_with_a_number_in_use_is_a_collision_and_changes_not
     assert_eq!(tenant.messages_count(1).await, 1);
 }
 
-pub(crate) async fn a_create_with_the_uid_of_another_tenant_is_a_collision(store: Store) {
+pub(crate) async fn a_create_with_the_uid_of_another_tenant_is_a_message_of_its_own(store: Store) {
     let (own, other) = (
         Tenant::with_chats(&store, 1).await,
         Tenant::with_chats(&store, 1).await,
@@ -322,9 +322,8 @@ pub(crate) async fn a_create_with_the_uid_of_another_tenant_is_a_collision(store
         ..theirs
     };
     let outcomes = other.execute([Command::CreateMessage(forged)]).await;
-    assert_eq!(outcomes, [CommandOutcome::Collision]);
-    assert_eq!(other.read(1, 1).await, Lookup::Absent);
-    assert_eq!(other.messages_count(1).await, 0);
+    assert_eq!(outcomes, [CommandOutcome::New]);
+    assert_eq!(other.messages_count(1).await, 1);
     assert_eq!(own.messages_count(1).await, 1);
 }
 

@@ -75,7 +75,9 @@ async fn a_full_disk_refuses_whole_batches_and_recovers_by_itself() {
         expect_exact(&application, &store).await;
     }
     store.set_max_pages(ROOMY).await.unwrap();
-    counts::fold(&store).await.unwrap();
+    counts::fold(&store, std::time::Duration::MAX)
+        .await
+        .unwrap();
     expect_exact(&application, &store).await;
     store.close().await;
 }

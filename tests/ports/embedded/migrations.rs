@@ -5,7 +5,8 @@
 
 use adapters::sql::open_sqlite;
 use model::error::Error;
-use sqlx::{AnyConnection, Connection, Executor};
+use serde_json::{Value, json};
+use sqlx::{Connection, Executor, SqliteConnection};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -57,7 +58,7 @@ fn tables(dialect: &str) -> BTreeMap<String, Table> {
         .collect();
     let mut tables: BTreeMap<String, Table> = BTreeMap::new();
     for statement in code.join("\n").split(';') {
-        let statement = statement.trim();
+        let statement = unique_in_name(statement.trim(), "INDEX");
         if let Some(rest) = statement.strip_prefix("CREATE TABLE ") {
             let rest = rest.trim_start_matches("IF NOT EXISTS ");
             let (name, body) = rest.split_once(" (\n").unwrap();
@@ -77,9 +78,15 @@ fn tables(dialect: &str) -> BTreeMap<String, Table> {
     tables
 }
 
+/// Turns `UNIQUE KEY name` into `KEY unique_name`.
+fn unique_in_name(sql: &str, keyword: &str) -> String {
+    sql.replace(&format!("UNIQUE {keyword} "), &format!("{keyword} unique_"))
+}
+
 fn table(body: &str) -> Table {
     let mut table = Table::default();
     for line in body.lines().map(|line| line.trim().trim_end_matches(',')) {
+        let line = unique_in_name(line, "KEY");
         if let Some(columns) = line.strip_prefix("PRIMARY KEY ") {
             table.primary_key = names(columns);
             continue;
@@ -115,7 +122,24 @@ fn every_dialect_has_the_same_tables_columns_and_keys() {
         assert_eq!(table, &sqlite[name], "{name}");
         assert!(!table.primary_key.is_empty(), "{name} has a key");
     }
-    assert_eq!(mysql.len(), 23);
+    assert_eq!(mysql.len(), 24);
+}
+
+#[test]
+fn the_vschema_puts_all_rows_of_an_application_and_of_its_partition_on_one_shard() {
+    let vindex = |column: &str, name: &str| json!({ "column_vindexes": [{ "column": column, "name": name }] });
+    let mut expected = json!({ "_sqlx_migrations": vindex("version", "by_key") });
+    for (name, table) in tables("mysql") {
+        let mut of_tenants = ["app_id", "partition_id"].into_iter();
+        expected[name] =
+            match of_tenants.find(|column| table.columns.iter().any(|it| it.0 == *column)) {
+                Some(column) => vindex(column, "by_partition"),
+                None => vindex(&table.primary_key[0], "by_key"),
+            };
+    }
+    let vschema: Value =
+        serde_json::from_str(include_str!("../../../migrations/vschema.json")).unwrap();
+    assert_eq!(vschema["tables"], expected);
 }
 
 #[test]
@@ -134,7 +158,7 @@ fn every_dialect_has_the_same_versions() {
 
 async fn execute(file: &Path, sql: &'static str) {
     let address = format!("sqlite://{}", file.display());
-    let mut conn = AnyConnection::connect(&address).await.unwrap();
+    let mut conn = SqliteConnection::connect(&address).await.unwrap();
     conn.execute(sql).await.unwrap();
     conn.close().await.unwrap();
 }

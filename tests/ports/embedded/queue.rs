@@ -61,7 +61,7 @@ async fn a_worker_can_publish_while_publishers_occupy_every_slot() {
     let worker = queue.with_own_slots();
     worker.slot().await.unwrap();
     // It is still the same queue.
-    let mut deliveries = worker.consume(Queue::Messages);
+    let mut deliveries = worker.consume(Queue::Messages, 0);
     for published in published {
         deliveries.next().await.unwrap().settlement.ack().await;
         published.await.unwrap().unwrap();
@@ -77,7 +77,7 @@ async fn a_cancelled_publish_occupies_its_slot_until_its_command_is_settled() {
         let _ = published.await;
     }
     assert!(matches!(queue.slot().await, Err(Error::Busy(_))));
-    let mut deliveries = queue.consume(Queue::Messages);
+    let mut deliveries = queue.consume(Queue::Messages, 0);
     deliveries.next().await.unwrap().settlement.ack().await;
     queue.slot().await.unwrap();
 }

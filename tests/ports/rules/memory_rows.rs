@@ -121,7 +121,10 @@ impl Inner {
         } = &self.rows;
         let mut existing = ExistingRows::default();
         let named = |key: &MessageKey, row: &MessageRow| {
-            keys.messages.contains(key) || row.uid.is_some_and(|uid| keys.uids.contains(&uid))
+            keys.messages.contains(key)
+                || row
+                    .uid
+                    .is_some_and(|uid| keys.uids.contains(&(key.chat.app, uid)))
         };
         for (key, row) in messages.iter().filter(|(key, row)| named(key, row)) {
             existing.messages.insert(*key, row.clone());

@@ -36,3 +36,5 @@ mod promises;
 mod restore;
 mod system_id;
 mod tls;
+mod upkeep;
+mod vitess;

@@ -11,6 +11,7 @@ mod journal;
 mod nodes;
 mod notifications;
 mod owner;
+mod partitions;
 mod poison;
 mod topology;
 mod virtual_host;

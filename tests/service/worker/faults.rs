@@ -13,7 +13,7 @@ use model::error::{Error, Result};
 use model::rows::{ExistingRows, Keys, Plan};
 use model::{AppId, ChatKey, IdempotencyKey, MessageKey, Millis, Name, Number, Uid};
 use ports::{Digest, Hits, IndexEntry, IndexWrite, Planner, Search, SearchRequest, Writer};
-use sqlx::{AnyConnection, Connection};
+use sqlx::{Connection, SqliteConnection};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use testkit::eventually::eventually;
@@ -164,7 +164,7 @@ async fn a_deleted_application_keeps_a_row_without_its_name_and_salt() {
     system.stop().await;
 
     let address = format!("sqlite://{}", database_file(dir.path()).display());
-    let mut database = AnyConnection::connect(&address).await.unwrap();
+    let mut database = SqliteConnection::connect(&address).await.unwrap();
     let sql = "SELECT name, idem_salt, idem_fingerprint FROM applications";
     let rows: Vec<(String, Vec<u8>, Option<Vec<u8>>)> =
         sqlx::query_as(sql).fetch_all(&mut database).await.unwrap();

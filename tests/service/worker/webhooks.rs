@@ -151,7 +151,7 @@ async fn a_receiver_whose_next_change_was_removed_from_the_log_gets_a_reset() {
     // In a month, only the last change is left.
     let in_a_month = clock::now().plus(30 * 24 * 60 * 60 * 1_000);
     let upkeep = &system.embedded.worker_ports.store;
-    let removed = live::remove_old_changes(&**upkeep, in_a_month).await;
+    let removed = live::remove_old_changes(&**upkeep, in_a_month, Duration::MAX).await;
     removed.unwrap();
     let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());
     let worker = start_worker(&system, &receiver, &stop);

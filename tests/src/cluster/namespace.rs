@@ -65,7 +65,7 @@ impl Namespace {
     /// The settings that every program of the cluster needs.
     pub(super) fn settings(&self) -> Vec<(&'static str, String)> {
         let Servers {
-            database,
+            database: _,
             redis,
             rabbitmq,
             management,
@@ -73,14 +73,13 @@ impl Namespace {
         } = &self.servers;
         let name = &self.name;
         vec![
-            (
-                "CHAT_MYSQL_URL",
-                servers::with_path(database, &servers::database_of(name)),
-            ),
+            ("CHAT_MYSQL_URL", self.servers.database_url(name)),
             ("CHAT_REDIS_URL", redis.clone()),
             ("CHAT_RABBITMQ_URL", servers::with_path(rabbitmq, name)),
             ("CHAT_RABBITMQ_MANAGEMENT_URL", management.clone()),
             ("CHAT_ELASTICSEARCH_URL", elasticsearch.clone()),
+            // Each has two queues, which take a while to declare.
+            ("CHAT_PARTITIONS", "2".to_owned()),
             ("CHAT_KEY_PREFIX", name.clone()),
             (
                 "CHAT_TLS_INSECURE",

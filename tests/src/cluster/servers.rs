@@ -6,7 +6,7 @@ use crate::servers as stack;
 use anyhow::{Context, Result};
 use model::endpoint::urls_of_hosts;
 use serde_json::{Map, Value, json};
-use sqlx::{Connection, Executor, MySqlConnection, Row};
+use sqlx::{Connection, Executor, Row};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -51,7 +51,23 @@ impl Servers {
         self.create_vhost(name).await
     }
 
+    /// The address of the database of a namespace.
+    pub(super) fn database_url(&self, name: &str) -> String {
+        if self.has_keyspace() {
+            return self.database.clone();
+        }
+        with_path(&self.database, &database_of(name))
+    }
+
+    /// Vitess is started with its only database.
+    fn has_keyspace(&self) -> bool {
+        self.database.ends_with("/chat")
+    }
+
     pub(super) async fn create_database(&self, name: &str) -> Result<()> {
+        if self.has_keyspace() {
+            return Ok(());
+        }
         let create = format!("CREATE DATABASE {}", database_of(name));
         self.execute(&create).await
     }
@@ -100,7 +116,7 @@ impl Servers {
     /// The names of all namespaces that were created and not removed yet.
     pub(super) async fn names(&self) -> Result<BTreeSet<String>> {
         let mut names = BTreeSet::new();
-        let mut database = MySqlConnection::connect(&self.database).await?;
+        let mut database = stack::connect_to_database(&self.database).await?;
         for row in database.fetch_all("SHOW DATABASES LIKE 'e2e\\_%'").await? {
             names.insert(row.try_get::<String, _>(0)?.replace('_', "-"));
         }
@@ -109,10 +125,12 @@ impl Servers {
     }
 
     pub(super) async fn end_grace(&self, name: &str) -> Result<u64> {
-        let address = with_path(&self.database, &database_of(name));
-        let mut database = MySqlConnection::connect(&address).await?;
+        let address = self.database_url(name);
+        let mut database = stack::connect_to_database(&address).await?;
         let millis = i64::try_from(LONGER_THAN_GRACE.as_millis())?;
-        let age = "UPDATE gap_watermarks SET seen_at = seen_at - ? WHERE seen_at IS NOT NULL";
+        // A changed scope has no mark to make older, but it counts.
+        let age = "UPDATE gap_watermarks SET seen_at = IF(seen IS NULL, seen_at, seen_at - ?) \
+                   WHERE seen_at IS NOT NULL";
         let aged = sqlx::query(age).bind(millis).execute(&mut database).await?;
         database.close().await?;
         Ok(aged.rows_affected())
@@ -120,8 +138,8 @@ impl Servers {
 
     /// Executes SQL in the database of this namespace.
     pub(super) async fn change(&self, name: &str, sql: &str) -> Result<()> {
-        let address = with_path(&self.database, &database_of(name));
-        let mut database = MySqlConnection::connect(&address).await?;
+        let address = self.database_url(name);
+        let mut database = stack::connect_to_database(&address).await?;
         database
             .execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql)))
             .await?;
@@ -174,7 +192,7 @@ impl Servers {
 
     /// The names of all tables, without their copies.
     async fn tables(&self, name: &str) -> Result<Vec<String>> {
-        let mut database = MySqlConnection::connect(&self.database).await?;
+        let mut database = stack::connect_to_database(&self.database).await?;
         let sql = "SELECT CAST(table_name AS CHAR) FROM information_schema.tables \
                    WHERE table_schema = ? AND table_name NOT LIKE 'copy\\_of\\_%'";
         let tables = sqlx::query_scalar(sql).bind(database_of(name));
@@ -184,7 +202,7 @@ impl Servers {
     }
 
     async fn execute(&self, sql: &str) -> Result<()> {
-        let mut database = MySqlConnection::connect(&self.database).await?;
+        let mut database = stack::connect_to_database(&self.database).await?;
         database
             .execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql)))
             .await?;

@@ -5,6 +5,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use model::command::Queue;
 use model::{Millis, SystemId};
 use process::settings::Worker;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Stores and indexes what chat-api accepted, and maintains the system: tables, topology, counts,
@@ -30,6 +31,12 @@ pub(crate) enum Command {
     /// Create or update the tables; concurrent runs are safe.
     #[command(after_help = "Exit code 3: the schema is newer than this program.")]
     Migrate(MigrateArguments),
+    /// Copy all data of chat-standalone into a database that has tables but no applications.
+    Copy {
+        /// The chat.db in the data directory of a chat-standalone that is stopped, or a backup.
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
     /// Declare exchanges and queues, create an empty search index.
     Topology(TopologyArguments),
     /// Fold counts, purge deleted data and explain gaps. A long purge takes several passes.

@@ -6,6 +6,7 @@
 
 mod args;
 mod audit;
+mod copy;
 mod dead_letters;
 mod migrate;
 mod queue_members;
@@ -23,8 +24,6 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// One for each batch being stored (three per queue, on two queues), and some for reads.
-const DATABASE_CONNECTIONS: u32 = 8;
 /// Has no effect: a worker reserves no blocks, it only reads the last one handed out.
 const NUMBER_BLOCK: u32 = 256;
 
@@ -40,6 +39,7 @@ fn main() -> ExitCode {
                     run::topology(&identified(&servers).await?, arguments).await
                 }
                 Command::Migrate(arguments) => migrate::migrate(&servers, arguments).await,
+                Command::Copy { file } => copy::copy(&servers, &file).await,
                 Command::Reconcile(arguments) => {
                     reconcile::reconcile(&cluster(&servers)?, arguments).await
                 }
@@ -67,7 +67,6 @@ fn cluster(servers: &Servers) -> model::error::Result<Cluster> {
     open_cluster(
         servers,
         ClusterSettings {
-            connections: DATABASE_CONNECTIONS,
             number_block: NUMBER_BLOCK,
             replicas: 1,
             declares: true,

@@ -11,7 +11,7 @@ use ops::journal;
 use ports::retry::retry;
 
 pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> Result<()> {
-    let mysql = mysql_settings(servers, 2);
+    let mysql = mysql_settings(servers);
     let owner = arguments.owner.map(|name| DatabaseOwner {
         name,
         adopts: arguments.adopt,

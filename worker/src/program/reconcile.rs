@@ -4,18 +4,20 @@
 use crate::args::ReconcileArguments;
 use adapters::Cluster;
 use anyhow::Result;
-use model::clock;
+use model::{Millis, clock};
 use ops::{counts, gaps, journal, live};
+use ports::WorkerPorts;
 use process::shutdown;
 use std::time::Duration;
 use telemetry::metrics;
 
-/// Quotas need the next fold, so a long purge is left to later passes. They run once a minute.
-const PURGE_BUDGET: Duration = Duration::from_secs(30);
+/// Quotas need the next fold, so the rest of a long job is left to later passes. They run once a
+/// minute.
+const BUDGET: Duration = Duration::from_secs(25);
 
 pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) -> Result<()> {
     let stop = shutdown::on_signal()?;
-    let budget = arguments.every.unwrap_or(PURGE_BUDGET).min(PURGE_BUDGET);
+    let budget = arguments.every.unwrap_or(BUDGET).min(BUDGET);
     loop {
         let result = tokio::select! {
             () = stop.cancelled() => return Ok(()),
@@ -41,27 +43,41 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
     }
 }
 
-/// Runs one pass, and returns a one-line summary.
+/// Runs one pass, and returns a one-line summary. Its jobs run side by side, so one that is slow or
+/// fails does not stop the others.
 async fn pass(cluster: &Cluster, budget: Duration) -> Result<String> {
     cluster.store.system_id().await?;
-    let ports = &cluster.worker_ports;
-    let folded = counts::fold(&*ports.store).await?;
-    // Folding needs only the database. Purging also publishes commands that remove rows from the
-    // search index.
-    cluster.queue.check().await?;
-    let purged = counts::purge(&*ports.store, &*ports.publisher, budget).await?;
-    let now = clock::now();
-    let gaps = if journal::is_database_complete(ports.journal.as_ref(), now).await? {
-        gaps::run_pass(&*ports.store, &*ports.numbers, &*ports.subscriber, now).await?
-    } else {
-        tracing::warn!(
-            "no gaps are explained, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
-        );
-        0
-    };
-    live::remove_old_changes(&*ports.store, now).await?;
+    let (store, now) = (&*cluster.worker_ports.store, clock::now());
+    let (counted, gaps, changes) = tokio::join!(
+        fold_and_purge(cluster, budget),
+        explain_gaps(&cluster.worker_ports, now, budget),
+        live::remove_old_changes(store, now, budget),
+    );
+    let ((folded, purged), gaps, ()) = (counted?, gaps?, changes?);
     metrics::reconciled(now);
     Ok(format!(
         "folded {folded} ledger rows, purged {purged} rows, recorded {gaps} numbers as gaps\n"
     ))
+}
+
+/// In this order, because a fold finds the messages that were stored after their chat was deleted.
+async fn fold_and_purge(cluster: &Cluster, budget: Duration) -> Result<(u64, u64)> {
+    let ports = &cluster.worker_ports;
+    let folded = counts::fold(&*ports.store, budget).await;
+    // Folding needs only the database. Purging also publishes commands that remove rows from the
+    // search index.
+    cluster.queue.check().await?;
+    let purged = counts::purge(&*ports.store, &*ports.publisher, budget).await?;
+    Ok((folded?, purged))
+}
+
+async fn explain_gaps(ports: &WorkerPorts, now: Millis, budget: Duration) -> Result<u64> {
+    if !journal::is_database_complete(ports.journal.as_ref(), now).await? {
+        tracing::warn!(
+            "no gaps are explained, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
+        );
+        return Ok(0);
+    }
+    let (numbers, subscriber) = (&*ports.numbers, &*ports.subscriber);
+    Ok(gaps::run_pass(&*ports.store, numbers, subscriber, now, budget).await?)
 }

@@ -13,6 +13,7 @@ use elasticsearch::indices::{
     IndicesCreateParts, IndicesDeleteParts, IndicesGetParts, IndicesPutMappingParts,
 };
 use model::Millis;
+use model::endpoint::IndexLayout;
 use model::error::{Error, Result};
 use model::search::RULES_VERSION;
 use serde::Deserialize;
@@ -28,6 +29,7 @@ const RETENTION_MS: i64 = 24 * 3_600_000;
 pub(super) struct Indices {
     server: Arc<Server>,
     names: Names,
+    layout: IndexLayout,
 }
 
 /// All indices with our prefix at one moment, by generation.
@@ -57,8 +59,12 @@ pub(super) struct IndexState {
 }
 
 impl Indices {
-    pub(super) fn new(server: Arc<Server>, names: Names) -> Self {
-        Self { server, names }
+    pub(super) fn new(server: Arc<Server>, names: Names, layout: IndexLayout) -> Self {
+        Self {
+            server,
+            names,
+            layout,
+        }
     }
 
     /// See `ElasticIndex::ensure`.
@@ -247,7 +253,7 @@ impl Indices {
     async fn create(&self, generation: u64, alias: &str) -> Result<()> {
         let (indices, name) = (self.server.client.indices(), self.names.index(generation));
         let request = indices.create(IndicesCreateParts::Index(&name));
-        let request = request.body(schema::index(alias)).send();
+        let request = request.body(schema::index(alias, self.layout)).send();
         let response = self.server.receive(request, REQUEST_TIMEOUT).await?;
         match (response.status, response.error_kind().as_str()) {
             (200..300, _) | (400, "resource_already_exists_exception") => Ok(()),

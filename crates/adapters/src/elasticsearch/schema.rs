@@ -17,15 +17,12 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use model::endpoint::IndexLayout;
 use model::search::RULES_VERSION;
 use model::{AppId, ChatKey, Millis, Number};
 use ports::{Digest, IndexDocument, IndexEntry, IndexWrite};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-
-/// Enough for several hundred million messages. Routing puts all documents of a tenant into one
-/// shard.
-const SHARDS: u32 = 4;
 
 pub(super) const APP: &str = "app";
 pub(super) const CHAT: &str = "chat";
@@ -40,12 +37,12 @@ const CHAT_WORDS: &str = "chat_words";
 pub(super) const HASH: [&str; 4] = ["hash_0", "hash_1", "hash_2", "hash_3"];
 
 /// The body of the request that creates an empty index with this alias.
-pub(super) fn index(alias: &str) -> Value {
+pub(super) fn index(alias: &str, layout: IndexLayout) -> Value {
     let hash = || json!({ "type": "integer", "index": false });
     json!({
         "settings": {
-            "number_of_shards": SHARDS,
-            "auto_expand_replicas": "0-1",
+            "number_of_shards": layout.shards,
+            "auto_expand_replicas": format!("0-{}", layout.replicas),
             "refresh_interval": "1s",
             // With `b` = 0 the length of a message does not influence its score.
             "similarity": { "default": { "type": "BM25", "b": 0.0 } },

@@ -14,10 +14,9 @@ use async_trait::async_trait;
 use lane::Lane;
 use model::command::{Command, DeadLetterReason, Envelope, Queue};
 use model::error::{Error, Result};
-use model::{Millis, PoolKind, clock};
-use ports::{Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
+use model::{Partitions, PoolKind};
+use ports::{Backlog, Deliveries, Delivery, Publisher, Settle, Slot, Subscriber};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 use telemetry::metrics;
 use tokio::sync::oneshot;
@@ -40,10 +39,6 @@ struct Shared {
     chats: Lane<Item>,
     messages: Lane<Item>,
     dirty: Arc<DirtyKeys>,
-    /// How many commands wait or are being processed.
-    unsettled: AtomicUsize,
-    /// When there was last none of them.
-    last_idle: AtomicI64,
 }
 
 struct Item {
@@ -120,7 +115,6 @@ impl Slot for MemorySlot {
             return Ok(());
         };
         let (reply, outcome) = oneshot::channel();
-        self.shared.unsettled.fetch_add(1, Ordering::Relaxed);
         metrics::enqueued(envelope.command.queue());
         lane.push(
             Work::current().requester(),
@@ -145,7 +139,11 @@ impl Slot for MemorySlot {
 
 #[async_trait]
 impl Subscriber for MemoryQueue {
-    fn consume(&self, queue: Queue) -> Box<dyn Deliveries> {
+    fn partitions(&self) -> Partitions {
+        Partitions::ONE
+    }
+
+    fn consume(&self, queue: Queue, _partition: u32) -> Box<dyn Deliveries> {
         if queue.is_for_index() {
             return Box::new(self.shared.dirty.deliveries(queue == Queue::BulkIndexing));
         }
@@ -156,9 +154,9 @@ impl Subscriber for MemoryQueue {
         })
     }
 
-    async fn was_idle_since(&self, moment: Millis) -> Result<bool> {
-        let is_idle = self.shared.unsettled.load(Ordering::Relaxed) == 0;
-        Ok(is_idle || self.shared.last_idle.load(Ordering::Relaxed) >= moment.get())
+    /// A command is confirmed only once it is stored.
+    async fn backlog(&self) -> Result<Backlog> {
+        Ok(Backlog::default())
     }
 }
 
@@ -201,7 +199,6 @@ impl Deliveries for Consumer {
         };
         metrics::delivered(self.queue);
         let settle = Reply {
-            shared: self.shared.clone(),
             queue: self.queue,
             reply,
             _permit: permit,
@@ -217,7 +214,6 @@ impl Deliveries for Consumer {
 }
 
 struct Reply {
-    shared: Arc<Shared>,
     queue: Queue,
     reply: oneshot::Sender<Result<()>>,
     _permit: Permit,
@@ -227,10 +223,6 @@ impl Reply {
     /// A publisher that has stopped waiting has already reported `OutcomeUnknown`.
     fn tell(self, outcome: Result<()>) {
         let _ = self.reply.send(outcome);
-        if self.shared.unsettled.fetch_sub(1, Ordering::Relaxed) == 1 {
-            let now = clock::now().get();
-            self.shared.last_idle.store(now, Ordering::Relaxed);
-        }
         metrics::settled(self.queue);
     }
 }

@@ -7,7 +7,7 @@
 use super::dead_letter_headers::{self, DeadLetterHeaders};
 use super::message::{Outgoing, first_command};
 use super::owner;
-use super::topology::{COMMANDS, DEAD};
+use super::topology::{COMMANDS, DEAD, queues_of};
 use super::{CONNECTION_WAIT, RabbitQueue};
 use lapin::message::BasicGetMessage;
 use lapin::options::{BasicAckOptions, BasicGetOptions, BasicNackOptions};
@@ -56,7 +56,7 @@ impl RabbitQueue {
     /// The first `limit` dead letters, oldest first. They stay in their queue, but others cannot
     /// see them during this call.
     pub async fn dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>> {
-        let channel = self.dead_channel().await?;
+        let channel = self.consuming_channel().await?;
         let mut letters = Vec::new();
         while letters.len() < limit
             && let Some(message) = self.get(&channel).await?
@@ -69,7 +69,7 @@ impl RabbitQueue {
 
     /// The first dead letter with this id.
     pub async fn dead_letter(&self, id: &str) -> Result<Option<DeadLetter>> {
-        let channel = self.dead_channel().await?;
+        let channel = self.consuming_channel().await?;
         let mut found = None;
         while found.is_none()
             && let Some(message) = self.get(&channel).await?
@@ -94,7 +94,7 @@ impl RabbitQueue {
     }
 
     async fn decide(&self, filter: &DeadLetterFilter, redrive: bool) -> Result<u32> {
-        let channel = self.dead_channel().await?;
+        let channel = self.consuming_channel().await?;
         let system = self.inner.broker.identity.get()?;
         let mut decided = 0;
         // Only letters that were there at the start: those that fail again would be redriven
@@ -115,7 +115,7 @@ impl RabbitQueue {
                 let Ok(envelope) = first_command(body) else {
                     continue;
                 };
-                let queue = envelope.command.queue().name();
+                let [queue, _] = queues_of(&envelope.command, self.inner.partitions());
                 let outgoing = Outgoing::new(COMMANDS, queue, std::slice::from_ref(body));
                 retry(|| self.inner.publish(&outgoing)).await?;
             }
@@ -137,7 +137,7 @@ impl RabbitQueue {
         }
     }
 
-    async fn dead_channel(&self) -> Result<Channel> {
+    pub(super) async fn consuming_channel(&self) -> Result<Channel> {
         let connection = self.connection_of(self.inner.consuming()).await?;
         match timeout(CONNECTION_WAIT, connection.create_channel()).await {
             Ok(channel) => channel.map_err(|error| self.failed(&error)),
@@ -145,15 +145,15 @@ impl RabbitQueue {
         }
     }
 
-    fn failed(&self, error: &lapin::Error) -> Error {
+    pub(super) fn failed(&self, error: &lapin::Error) -> Error {
         self.inner.unavailable(super::connection::describe(error))
     }
 }
 
-/// Requeues the dead letters that are still unacknowledged, then closes the channel. Closing alone
+/// Requeues the messages that are still unacknowledged, then closes the channel. Closing alone
 /// would requeue them too, but only some time after the broker has answered, so the next reader
 /// might miss them.
-async fn close(channel: &Channel) {
+pub(super) async fn close(channel: &Channel) {
     let all = BasicNackOptions {
         multiple: true,
         requeue: true,

@@ -13,7 +13,7 @@ use super::topology::{SUSPECT, UNROUTED};
 use async_trait::async_trait;
 use lapin::Channel;
 use lapin::options::BasicQosOptions;
-use model::command::{DeadLetterReason, DecodeError, Queue, decode};
+use model::command::{DeadLetterReason, DecodeError, Queue, decode, message_queues};
 use model::error::{Error, Result};
 use ports::retry::retry;
 use ports::{Deliveries, Delivery, Settle};
@@ -38,7 +38,11 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Commands {
     normal: Source,
+    /// Taken in turn with `normal`.
+    bulk: Source,
     suspects: Source,
+    /// The next command. It is handed out once no suspect waits or is being processed.
+    next: Option<ReceivedCommand>,
     /// The next suspect. It is handed out once all other commands are settled.
     suspect: Option<ReceivedCommand>,
     /// The commands of a suspect message are being processed. Nothing else is handed out meanwhile,
@@ -46,6 +50,9 @@ pub(super) struct Commands {
     isolating: bool,
     /// The number of commands that were handed out and are not settled yet.
     in_progress: watch::Sender<usize>,
+    isolation: Arc<Isolation>,
+    /// Stops the other partitions while there is a `suspect`, or while `isolating`.
+    stops_others: Option<Counted>,
     consumers: Vec<JoinHandle<Option<Channel>>>,
     /// The channels of cancelled consumers.
     channels: Vec<Channel>,
@@ -55,6 +62,22 @@ pub(super) struct Commands {
     flushed: bool,
     inner: Arc<Inner>,
     _cancels_when_dropped: DropGuard,
+}
+
+/// What the partitions of a worker need to process a suspect alone.
+#[derive(Default)]
+pub(super) struct Isolation {
+    /// The sum of `Commands::in_progress`.
+    in_progress: watch::Sender<usize>,
+    /// How many consumers have a suspect.
+    suspects: watch::Sender<usize>,
+}
+
+async fn wait_for_zero(counter: &watch::Sender<usize>) {
+    if *counter.borrow() > 0 {
+        // This cannot fail, because the caller holds the sender.
+        let _ = counter.subscribe().wait_for(|count| *count == 0).await;
+    }
 }
 
 /// Commands to hand out. Nacked ones are put back.
@@ -71,11 +94,18 @@ impl Default for Source {
 }
 
 impl Commands {
-    pub(super) fn consume(inner: &Arc<Inner>, queue: Queue) -> Self {
+    pub(super) fn consume(inner: &Arc<Inner>, queue: Queue, partition: u32) -> Self {
         let cancel = CancellationToken::new();
         let mut commands = Self {
             normal: Source::default(),
+            bulk: Source::default(),
             suspects: Source::default(),
+            next: None,
+            isolation: match queue {
+                Queue::Messages => inner.isolation.clone(),
+                _ => Arc::default(),
+            },
+            stops_others: None,
             suspect: None,
             isolating: false,
             in_progress: watch::Sender::new(0),
@@ -89,9 +119,15 @@ impl Commands {
             cancel,
         };
         let normal = commands.normal.sender.clone();
-        commands.start_consumer(queue.name(), PREFETCH, normal.clone());
+        if queue != Queue::Messages {
+            commands.start_consumer(queue.name(), PREFETCH, normal);
+            return commands;
+        }
+        let [regular, bulk] = message_queues(partition);
+        commands.start_consumer(regular, PREFETCH, normal.clone());
+        commands.start_consumer(bulk, PREFETCH, commands.bulk.sender.clone());
         // `UNROUTED` and `SUSPECT` have no consumers of their own.
-        if queue == Queue::Messages {
+        if partition == 0 {
             commands.start_consumer(UNROUTED, PREFETCH, normal);
             commands.start_consumer(SUSPECT, 1, commands.suspects.sender.clone());
         }
@@ -120,6 +156,7 @@ impl Commands {
         let envelope = decode(&command.encoded);
         let from = match command.message.queue {
             SUSPECT => &self.suspects,
+            queue if queue.ends_with(".bulk") => &self.bulk,
             _ => &self.normal,
         };
         let previous_deliveries = command.message.previous_deliveries;
@@ -128,7 +165,7 @@ impl Commands {
             retry: from.sender.clone(),
             cancel: self.cancel.clone(),
             inner: self.inner.clone(),
-            _counted: Counted::new(&self.in_progress),
+            _counted: [&self.in_progress, &self.isolation.in_progress].map(Counted::new),
             command,
         };
         Delivery::new(envelope, previous_deliveries, Box::new(settle))
@@ -143,12 +180,6 @@ impl Commands {
         *self.in_progress.borrow() > 0
     }
 
-    async fn wait_until_settled(&self) {
-        let mut in_progress = self.in_progress.subscribe();
-        // This cannot fail, because `self` holds the sender.
-        let _ = in_progress.wait_for(|count| *count == 0).await;
-    }
-
     /// After `cancel`: the next command that was already received. `None` if there is none, or if
     /// nothing can be handed out now because suspects are processed alone.
     fn next_received(&mut self) -> Option<Delivery> {
@@ -161,7 +192,11 @@ impl Commands {
             }
             self.isolating = false;
         }
-        if let Ok(command) = self.normal.receiver.try_recv() {
+        let next = self
+            .next
+            .take()
+            .or_else(|| self.normal.receiver.try_recv().ok());
+        if let Some(command) = next.or_else(|| self.bulk.receiver.try_recv().ok()) {
             return Some(self.hand_out(command));
         }
         if self.is_any_in_progress() {
@@ -208,25 +243,37 @@ impl Deliveries for Commands {
             if self.isolating {
                 if self.suspect.is_none() && self.suspects.receiver.is_empty() {
                     // A command that is nacked meanwhile is in `suspects` again afterwards.
-                    self.wait_until_settled().await;
+                    wait_for_zero(&self.isolation.in_progress).await;
                 }
                 match self.next_suspect() {
                     Some(suspect) => return Some(self.hand_out(suspect)),
-                    None => self.isolating = false,
+                    None => (self.isolating, self.stops_others) = (false, None),
                 }
             }
             if self.suspect.is_some() {
-                self.wait_until_settled().await;
+                wait_for_zero(&self.isolation.in_progress).await;
                 self.isolating = true;
                 continue;
             }
-            // Neither source ends before `self`, which holds a sender of each.
+            if self.next.is_some() {
+                wait_for_zero(&self.isolation.suspects).await;
+                return self.next.take().map(|command| self.hand_out(command));
+            }
+            // If both have a command, either is chosen at random.
+            let either = async {
+                tokio::select! {
+                    command = self.normal.receiver.recv() => command,
+                    command = self.bulk.receiver.recv() => command,
+                }
+            };
+            // No source ends before `self`, which holds a sender of each.
             tokio::select! {
                 biased;
-                suspect = self.suspects.receiver.recv() => self.suspect = suspect,
-                command = self.normal.receiver.recv() => {
-                    return command.map(|command| self.hand_out(command));
+                suspect = self.suspects.receiver.recv() => {
+                    self.suspect = suspect;
+                    self.stops_others = Some(Counted::new(&self.isolation.suspects));
                 }
+                command = either => self.next = command,
             }
         }
     }
@@ -236,7 +283,7 @@ impl Deliveries for Commands {
         for consumer in self.consumers.drain(..) {
             self.channels.extend(consumer.await.ok().flatten());
         }
-        self.cancelled = true;
+        (self.cancelled, self.stops_others) = (true, None);
     }
 }
 
@@ -266,7 +313,7 @@ struct CommandInProgress {
     cancel: CancellationToken,
     inner: Arc<Inner>,
     // Dropped last, after the command was put back.
-    _counted: Counted,
+    _counted: [Counted; 2],
 }
 
 impl CommandInProgress {

@@ -1,13 +1,9 @@
-//! What RabbitMQ's management API says about the queues.
-//!
-//! Its figures of quorum queues are up to 8 s old (measured: 2.8 to 7.3 s), and after a restart
-//! they are absent for a while: absent means unknown, never 0.
+//! What RabbitMQ's management API says about the members of the queues, and its policies.
 
-use super::topology::QUEUES;
 use futures::future::select_ok;
+use model::InvalidValue;
 use model::endpoint::{Endpoint, urls_of_hosts};
 use model::error::{Error, Result};
-use model::{InvalidValue, Millis};
 use reqwest::{RequestBuilder, Response, Url};
 use secrecy::ExposeSecret;
 use serde::Deserialize;
@@ -23,18 +19,6 @@ const NEXT_HOST_DELAY: Duration = Duration::from_millis(500);
 /// The members that a queue needs to survive the loss of a node. RabbitMQ gives a quorum queue no
 /// more by default, also in a larger cluster.
 const WANTED_MEMBERS: usize = 3;
-/// The maximum age of a figure, with a margin.
-const LAG_MS: i64 = 10_000;
-
-/// The number of messages in one queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Depth {
-    pub queue: String,
-    /// Waiting for delivery; `None` when RabbitMQ does not know.
-    pub ready: Option<u64>,
-    /// Delivered and not settled; `None` when RabbitMQ does not know.
-    pub unacked: Option<u64>,
-}
 
 #[derive(Clone)]
 pub(super) struct Management {
@@ -46,14 +30,10 @@ pub(super) struct Management {
 }
 
 #[derive(Deserialize)]
-struct QueueFigures {
+struct QueueMembers {
     name: String,
-    messages_ready: Option<u64>,
-    messages_unacknowledged: Option<u64>,
     /// The nodes that have a copy of a quorum queue or a stream.
     members: Option<Vec<String>>,
-    /// Those of them that the answering node can reach.
-    online: Option<Vec<String>>,
 }
 
 impl Management {
@@ -97,20 +77,11 @@ impl Management {
         self.send(&path, request).await.map(drop)
     }
 
-    /// The number of messages in each queue of this virtual host.
-    pub(super) async fn depths(&self) -> Result<Vec<Depth>> {
-        Ok(self.queues().await?.into_iter().map(Depth::from).collect())
-    }
-
     /// How many more members the cluster could give each queue, up to `WANTED_MEMBERS`.
     pub(super) async fn missing_members(&self) -> Result<BTreeMap<String, usize>> {
         let nodes: Vec<IgnoredAny> = self.get(&["nodes"], "name").await?;
-        Ok(missing_members(self.queues().await?, nodes.len()))
-    }
-
-    async fn queues(&self) -> Result<Vec<QueueFigures>> {
-        let columns = "name,messages_ready,messages_unacknowledged,members,online";
-        self.get(&["queues", &self.vhost], columns).await
+        let queues = self.get(&["queues", &self.vhost], "name,members").await?;
+        Ok(missing_members(queues, nodes.len()))
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &[&str], columns: &str) -> Result<T> {
@@ -154,29 +125,14 @@ impl Management {
     }
 }
 
-impl From<QueueFigures> for Depth {
-    fn from(figures: QueueFigures) -> Self {
-        // A node that is cut off from the majority keeps reporting the figures from before.
-        let is_current = match (&figures.members, &figures.online) {
-            (Some(members), Some(online)) => 2 * online.len() > members.len(),
-            _ => true,
-        };
-        Self {
-            queue: figures.name,
-            ready: figures.messages_ready.filter(|_| is_current),
-            unacked: figures.messages_unacknowledged.filter(|_| is_current),
-        }
-    }
-}
-
 /// The pattern of a policy that applies to this queue only.
 pub(super) fn pattern(queue: &str) -> String {
     format!("^{}$", queue.replace('.', "\\."))
 }
 
 /// For each queue of this system whose members are known.
-fn missing_members(queues: Vec<QueueFigures>, nodes: usize) -> BTreeMap<String, usize> {
-    let missing = |queue: QueueFigures| {
+fn missing_members(queues: Vec<QueueMembers>, nodes: usize) -> BTreeMap<String, usize> {
+    let missing = |queue: QueueMembers| {
         let members = queue.members?.len();
         Some((
             queue.name,
@@ -200,105 +156,20 @@ fn client(endpoint: &Endpoint) -> reqwest::Result<reqwest::Client> {
     }
 }
 
-/// The latest moment at which all queues were certainly empty, with nothing unacknowledged,
-/// according to figures received at `now`. `None` if a queue is not empty or a figure is unknown.
-pub(super) fn last_idle(depths: &[Depth], now: Millis) -> Option<Millis> {
-    let is_empty = |queue: &str| {
-        depths
-            .iter()
-            .any(|depth| depth.queue == queue && depth.ready == Some(0) && depth.unacked == Some(0))
-    };
-    QUEUES.into_iter().all(is_empty).then(|| now.plus(-LAG_MS))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::testing::mutated;
-    use proptest::prelude::*;
-    use serde_json::{Value, json};
-
-    fn empty() -> Vec<Depth> {
-        let depth = |queue: &str| Depth {
-            queue: queue.to_owned(),
-            ready: Some(0),
-            unacked: Some(0),
-        };
-        QUEUES.into_iter().map(depth).collect()
-    }
-
-    #[test]
-    fn figures_prove_only_that_the_queues_were_idle_a_while_ago() {
-        let now = Millis::new(100_000);
-        assert_eq!(last_idle(&empty(), now), Some(Millis::new(90_000)));
-    }
-
-    #[test]
-    fn a_queue_with_waiting_or_unacknowledged_messages_or_without_figures_is_not_idle() {
-        let now = Millis::new(100_000);
-        for queue in 0..QUEUES.len() {
-            for (ready, unacked) in [
-                (Some(1), Some(0)),
-                (Some(0), Some(1)),
-                (None, Some(0)),
-                (Some(0), None),
-            ] {
-                let mut depths = empty();
-                depths[queue].ready = ready;
-                depths[queue].unacked = unacked;
-                assert_eq!(last_idle(&depths, now), None);
-            }
-            let mut depths = empty();
-            depths.remove(queue);
-            assert_eq!(last_idle(&depths, now), None);
-        }
-    }
-
-    fn queue(name: &str, members: usize, online: usize) -> QueueFigures {
-        QueueFigures {
-            name: name.to_owned(),
-            messages_ready: Some(0),
-            messages_unacknowledged: Some(0),
-            members: Some(vec![String::new(); members]),
-            online: Some(vec![String::new(); online]),
-        }
-    }
-
-    #[test]
-    fn the_figures_of_a_minority_are_unknown() {
-        for (members, online, ready) in [(1, 1, Some(0)), (3, 2, Some(0)), (3, 1, None)] {
-            assert_eq!(Depth::from(queue("a", members, online)).ready, ready);
-        }
-    }
 
     #[test]
     fn a_queue_misses_members_until_it_has_three_or_one_on_each_node() {
+        let queue = |name: &str, members| QueueMembers {
+            name: name.to_owned(),
+            members: Some(vec![String::new(); members]),
+        };
         for (members, nodes, missing) in [(1, 1, 0), (1, 3, 2), (2, 5, 1), (3, 5, 0), (5, 5, 0)] {
-            let queues = vec![queue("chat.dead", members, 1), queue("other", 1, 1)];
+            let queues = vec![queue("chat.dead", members), queue("other", 1)];
             let expected = [("chat.dead".to_owned(), missing)].into();
             assert_eq!(missing_members(queues, nodes), expected);
-        }
-    }
-
-    fn answer() -> Vec<u8> {
-        let queue =
-            |name| json!({ "name": name, "messages_ready": 0, "messages_unacknowledged": 0 });
-        Value::from(QUEUES.map(queue).to_vec())
-            .to_string()
-            .into_bytes()
-    }
-
-    proptest! {
-        #[test]
-        fn the_queues_are_idle_only_if_every_figure_is_zero(body in mutated(vec![answer()])) {
-            let mut text = String::from_utf8_lossy(&body).into_owned();
-            text.retain(|c| !c.is_whitespace());
-            let zeros = text.matches(":0").count();
-            if let Ok(figures) = serde_json::from_slice::<Vec<QueueFigures>>(&body) {
-                let depths: Vec<Depth> = figures.into_iter().map(Depth::from).collect();
-                let is_idle = last_idle(&depths, Millis::new(100_000)).is_some();
-                prop_assert!(!is_idle || zeros >= 2 * QUEUES.len());
-            }
         }
     }
 }

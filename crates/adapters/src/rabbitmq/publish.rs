@@ -7,10 +7,10 @@ use super::connection::{Link, describe};
 use super::message::Outgoing;
 use super::owner;
 use super::stall_detector::StallDetector;
-use super::topology::{COMMANDS, TopologyProblem};
+use super::topology::{COMMANDS, TopologyProblem, queues_of};
 use super::topology_check::{TopologyCheck, TopologyState};
 use super::{Inner, RabbitQueue};
-use crate::batcher::Batcher;
+use crate::batcher::{Batcher, Turns};
 use admission::Permit;
 use async_trait::async_trait;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
@@ -87,7 +87,11 @@ impl Slot for RabbitSlot {
         let span = traces::publish(queue, &mut envelope.origin);
         let command = encode(&envelope);
         let bytes = command.len();
-        let batcher = &self.inner.batchers[queue as usize];
+        let [regular, bulk] = queues_of(&envelope.command, self.inner.partitions());
+        let app = envelope.command.app().filter(|_| queue == Queue::Messages);
+        let is_bulk =
+            app.is_some_and(|app| self.inner.fair_rate.is_bulk(app, bytes, Instant::now()));
+        let batcher = &self.inner.batchers[if is_bulk { bulk } else { regular }];
         let outcome = timeout_at(self.deadline, batcher.submit(command, bytes)).await;
         let outcome = outcome.ok().flatten().unwrap_or(PublishOutcome::Unknown);
         let result = self.inner.result(outcome);
@@ -121,11 +125,15 @@ impl Inner {
 }
 
 /// Publishes batches of encoded commands to their queue. All commands of a batch share the outcome.
-pub(super) fn batcher(queue: Queue, channels: Arc<Channels>) -> Batcher<Vec<u8>, PublishOutcome> {
-    Batcher::new(move |commands: Vec<Vec<u8>>| {
+pub(super) fn batcher(
+    queue: &'static str,
+    channels: Arc<Channels>,
+    turns: Turns,
+) -> Batcher<Vec<u8>, PublishOutcome> {
+    Batcher::with_turns(Some(turns), move |commands: Vec<Vec<u8>>| {
         let channels = channels.clone();
         async move {
-            let message = Outgoing::new(COMMANDS, queue.name(), &commands);
+            let message = Outgoing::new(COMMANDS, queue, &commands);
             vec![channels.publish(message).await; commands.len()]
         }
     })

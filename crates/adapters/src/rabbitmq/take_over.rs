@@ -4,12 +4,12 @@
 use super::RabbitQueue;
 use super::connection::describe;
 use super::owner::{MARK, Owner, claim};
-use super::topology::QUEUES;
+use super::topology;
 use lapin::options::{ExchangeDeleteOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
 use lapin::{Connection, ErrorKind};
 use model::error::{Error, Result};
-use model::{InvalidValue, SystemId};
+use model::{InvalidValue, Partitions, SystemId};
 
 const NOT_FOUND: u16 = 404;
 
@@ -79,7 +79,8 @@ async fn has_consumers(connection: &Connection) -> lapin::Result<bool> {
         passive: true,
         ..QueueDeclareOptions::default()
     };
-    for name in QUEUES {
+    // Each worker consumes the first partition, if any.
+    for name in topology::queues(Partitions::ONE) {
         // A channel for each queue, because a missing one closes it.
         let channel = connection.create_channel().await?;
         let declared = channel.queue_declare(name.into(), passive, FieldTable::default());

@@ -9,8 +9,9 @@ use super::stream_limits;
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ErrorKind, ExchangeKind};
+use model::Partitions;
+use model::command::{Command, JOURNAL, Queue, message_queues};
 pub(super) use model::command::{DEAD, SUSPECT, UNROUTED};
-use model::command::{JOURNAL, Queue};
 use model::endpoint::JournalLimits;
 
 /// The exchange for commands. The routing key is the name of the queue.
@@ -19,15 +20,25 @@ pub(super) const COMMANDS: &str = "chat.cmd";
 pub(super) const DEAD_LETTERS: &str = "chat.dlx";
 
 /// All queues, in the order a message goes through them.
-pub(super) const QUEUES: [&str; 7] = [
-    UNROUTED,
-    Queue::Chats.name(),
-    Queue::Messages.name(),
-    Queue::Indexing.name(),
-    Queue::BulkIndexing.name(),
-    SUSPECT,
-    DEAD,
-];
+pub(super) fn queues(partitions: Partitions) -> Vec<&'static str> {
+    let mut queues = vec![UNROUTED, Queue::Chats.name()];
+    queues.extend(partitions.all().flat_map(message_queues));
+    queues.extend([
+        Queue::Indexing.name(),
+        Queue::BulkIndexing.name(),
+        SUSPECT,
+        DEAD,
+    ]);
+    queues
+}
+
+/// The queue of a command, and the one for the same command as bulk work.
+pub(super) fn queues_of(command: &Command, partitions: Partitions) -> [&'static str; 2] {
+    match (command.queue(), command.app()) {
+        (Queue::Messages, Some(app)) => message_queues(partitions.of(app)),
+        (queue, _) => [queue.name(); 2],
+    }
+}
 
 /// Far above the limit that applies first (`consumer::MAX_REDELIVERIES`), so that the limit of the
 /// broker is the last resort.
@@ -36,11 +47,12 @@ const DELIVERY_LIMIT: i64 = 1_000;
 /// instead.
 pub(super) const SUSPECT_LIMIT: u32 = 3;
 /// So high because reading dead letters requeues them, which the broker counts too.
-const DEAD_LIMIT: i64 = 1_000_000;
+const DEAD_LIMIT: i64 = 2_000_000_000;
 
-/// How much the queues and the journal may hold.
+/// How many queues there are, and how much they and the journal may hold.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
+    pub(super) partitions: Partitions,
     pub(super) max_queue_bytes: u64,
     /// `None` if the journal is off.
     pub(super) journal: Option<JournalLimits>,
@@ -90,7 +102,7 @@ pub(super) async fn declare(
             .await
             .map_err(|error| problem("exchange", name, &error))?;
     }
-    for name in QUEUES {
+    for name in queues(limits.partitions) {
         let options = QueueDeclareOptions {
             passive,
             durable: true,
@@ -125,9 +137,37 @@ pub(super) async fn declare(
             .map_err(|error| problem("queue", name, &error))?;
     }
     close(&channel).await;
-    match limits.journal {
-        Some(limits) => declare_journal(connection, limits, passive).await,
-        None => Ok(()),
+    if let Some(limits) = limits.journal {
+        declare_journal(connection, limits, passive).await?;
+    }
+    if !passive && limits.partitions < Partitions::MAX {
+        check_no_more_partitions(connection, limits.partitions).await?;
+    }
+    Ok(())
+}
+
+/// No worker would consume the queues of further partitions.
+async fn check_no_more_partitions(
+    connection: &Connection,
+    partitions: Partitions,
+) -> Result<(), TopologyProblem> {
+    let count = partitions.count();
+    let ([next, _], channel) = (message_queues(count), channel(connection).await?);
+    let passive = QueueDeclareOptions {
+        passive: true,
+        ..QueueDeclareOptions::default()
+    };
+    let found = channel
+        .queue_declare(next.into(), passive, FieldTable::default())
+        .await;
+    close(&channel).await;
+    match found.map_err(|error| problem("queue", next, &error)) {
+        Ok(_) => Err(TopologyProblem::Different(format!(
+            "CHAT_PARTITIONS is {count}, but the queue {next} exists: the number of partitions can only be raised, so set it to at least {}",
+            2 * count
+        ))),
+        Err(TopologyProblem::Missing(_)) => Ok(()),
+        Err(other) => Err(other),
     }
 }
 

@@ -5,7 +5,7 @@
 
 mod answer;
 
-use super::script::Script;
+use super::script::{Call, Script};
 use super::tags::{Tag, TagBatcher};
 use super::{PART, RedisServer};
 use crate::batcher::group;
@@ -18,6 +18,7 @@ use model::{ChatKey, Number, Scope, State, Uid, clock};
 use ports::retry::PAUSES;
 use ports::turns::Turns;
 use ports::{BlockRequest, IdempotencyClaim, NumberGrant, Numbers, Sequences};
+use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use telemetry::metrics;
@@ -46,6 +47,9 @@ static ALLOCATE: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/allocate.lua")));
 static INSTALL: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/install.lua")));
+/// Redis does nothing else during a script. This many take about a millisecond.
+const SCOPES_PER_CALL: usize = 500;
+
 static LAST: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/last.lua")));
 static SETTLE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/settle.lua")));
 static IS_CLAIMED: LazyLock<Script> =
@@ -350,16 +354,37 @@ impl Numbers for RedisNumbers {
 
     async fn last_assigned(&self, scope: Scope) -> Result<u64> {
         let server = &self.shared.server;
-        let call = LAST
-            .call()
-            .key(&server.sequence_key(scope))
-            .arg(kind(scope));
-        match call.try_run(server).await {
-            Some(Some(last)) => Ok(last),
+        let last: Option<Vec<Option<u64>>> = last_call(server, &[scope]).try_run(server).await;
+        match last.as_deref() {
+            Some([Some(last)]) => Ok(*last),
             // Redis has no block or is unavailable. No number beyond the last reserved block was
             // given.
-            Some(None) | None => self.shared.sequences.high(scope).await,
+            _ => self.shared.sequences.high(scope).await,
         }
+    }
+
+    /// Fails while Redis is unavailable, because it may go on with its blocks afterwards.
+    async fn last_assigned_in(&self, scopes: &[Scope]) -> Result<Vec<Option<u64>>> {
+        let server = &self.shared.server;
+        let is_unsharded = server.primaries.is_unsharded();
+        let mut by_tag: HashMap<Option<Tag>, Vec<Scope>> = HashMap::new();
+        for scope in scopes {
+            let tag = (!is_unsharded).then(|| Tag::of_scope(*scope));
+            by_tag.entry(tag).or_default().push(*scope);
+        }
+        let mut last: HashMap<Scope, Option<u64>> = HashMap::new();
+        let calls: Vec<&[Scope]> = by_tag
+            .values()
+            .flat_map(|all| all.chunks(SCOPES_PER_CALL))
+            .collect();
+        for scopes in calls {
+            let found: Vec<Option<u64>> = last_call(server, scopes).run(server).await?;
+            last.extend(scopes.iter().copied().zip(found));
+        }
+        Ok(scopes
+            .iter()
+            .map(|scope| last.get(scope).copied().flatten())
+            .collect())
     }
 
     /// Waits for reservations and settlements in progress, for five seconds at most; a block that
@@ -374,6 +399,13 @@ impl Numbers for RedisNumbers {
         }
         Ok(())
     }
+}
+
+/// All scopes must be on the same node.
+fn last_call(server: &RedisServer, scopes: &[Scope]) -> Call<'static> {
+    scopes.iter().fold(LAST.call(), |call, scope| {
+        call.key(&server.sequence_key(*scope)).arg(kind(*scope))
+    })
 }
 
 fn log_failure(what: &str, recorded: Result<()>) {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Not a setting: processes that disagree on it would use different records for the same chat.
 const TAGS: u16 = 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Tag(u16);
 
 impl Tag {

@@ -2,6 +2,7 @@
 
 use super::bind::Bind;
 use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged};
+use super::driver::Row;
 use super::list::{ListQuery, page};
 use super::statement::insert;
 use super::{SqlStore, Tx};
@@ -16,7 +17,6 @@ use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     MAX_ENDED_KEYS, NewApplication,
 };
-use sqlx::any::AnyRow;
 use std::cmp::Reverse;
 
 /// In the order of the fields of `ApplicationRow`.
@@ -238,7 +238,7 @@ impl SqlStore {
                 self.fetch_optional(sql, before).await?
             }
         };
-        let position = |row: &AnyRow| {
+        let position = |row: &Row| {
             let mut row = ColumnReader::over(row);
             Ok([row.get()?, row.get()?])
         };
@@ -251,7 +251,7 @@ impl SqlStore {
 async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<AppId>)> {
     if let Some((idem_key, _)) = &new.idem_key {
         let sql = format!("{BY_IDEM_KEY}{}", tx.dialect().lock);
-        if let Some(row) = tx.fetch_optional(sql, &idem_key).await? {
+        if let Some(row) = tx.fetch_optional(sql, idem_key).await? {
             return earlier_creation(&row).map(|(creation, app)| (creation, Some(app)));
         }
     }
@@ -306,12 +306,20 @@ pub(super) async fn lock_application(
 }
 
 /// `Unauthenticated` unless this key is live. It cannot be revoked until the transaction ends.
-pub(super) async fn check_key(tx: &mut Tx, id: Option<KeyId>, now: Millis) -> Result<()> {
+pub(super) async fn check_key(
+    tx: &mut Tx,
+    tenant: TenantId,
+    id: Option<KeyId>,
+    now: Millis,
+) -> Result<()> {
     let Some(id) = id else {
         return Ok(());
     };
-    let sql = format!("{SELECT_KEYS} WHERE key_id = ?{}", tx.dialect().share_lock);
-    let row = tx.fetch_optional(sql, id).await?;
+    let sql = format!(
+        "{SELECT_KEYS} WHERE key_id = ? AND app_id = ?{}",
+        tx.dialect().share_lock
+    );
+    let row = tx.fetch_optional(sql, (id, tenant)).await?;
     let key = row.as_ref().map(key_record).transpose()?;
     let is_live = key.is_some_and(|key| key.is_live(now));
     is_live.then_some(()).ok_or(Error::Unauthenticated)
@@ -329,7 +337,7 @@ async fn add_key(
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
-    check_key(tx, by, key.created_at).await?;
+    check_key(tx, tenant, by, key.created_at).await?;
     let rows = tx
         .fetch_all(format!("{SELECT_KEYS} WHERE app_id = ?"), tenant)
         .await?;
@@ -340,8 +348,11 @@ async fn add_key(
     }
     ended.sort_by_key(|key| Reverse(key.revoked_at.or(key.expires_at)));
     for old in ended.iter().skip(MAX_ENDED_KEYS) {
-        tx.run("DELETE FROM api_keys WHERE key_id = ?", old.id)
-            .await?;
+        tx.run(
+            "DELETE FROM api_keys WHERE key_id = ? AND app_id = ?",
+            (old.id, tenant),
+        )
+        .await?;
     }
     insert_key(tx, tenant.app(), key).await?;
     Ok(true)
@@ -378,7 +389,7 @@ async fn insert_key(tx: &mut Tx, app: AppId, key: &KeyRecord) -> Result<()> {
     Ok(())
 }
 
-fn earlier_creation(row: &AnyRow) -> Result<(Creation, AppId)> {
+fn earlier_creation(row: &Row) -> Result<(Creation, AppId)> {
     let mut row = ColumnReader::over(row);
     let app = row.app()?;
     if row.state()? == State::Deleted {
@@ -391,7 +402,7 @@ fn earlier_creation(row: &AnyRow) -> Result<(Creation, AppId)> {
     Ok((Creation::Existing { token, fingerprint }, app))
 }
 
-pub(super) fn key_record(row: &AnyRow) -> Result<KeyRecord> {
+pub(super) fn key_record(row: &Row) -> Result<KeyRecord> {
     let mut row = ColumnReader::over(row);
     let id: String = row.get()?;
     let hash: Vec<u8> = row.get()?;

@@ -3,8 +3,8 @@
 //! A key binds its columns in order, and a tuple or slice its items. The trait is not that of sqlx,
 //! which only `model` could implement for these types, and `model` knows no driver.
 
-use super::SqlQuery;
-use super::decode::{counted_columns, state_code};
+use super::decode::{counted_columns, scope_columns, state_code};
+use super::driver::Parameters;
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
@@ -13,22 +13,26 @@ use model::{
 };
 
 pub(super) trait Bind {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery;
+    fn bind_to(&self, parameters: Parameters) -> Parameters;
+
+    fn parameters(&self) -> Parameters {
+        self.bind_to(Parameters::default())
+    }
 }
 
 /// Implements `Bind` for types of one column and for their options, given what SQL stores.
 macro_rules! stored_as {
     ($($type:ty: |$value:ident| $stored:expr;)*) => {$(
         impl Bind for $type {
-            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+            fn bind_to(&self, parameters: Parameters) -> Parameters {
                 let $value = self;
-                query.bind($stored)
+                parameters.bind($stored)
             }
         }
 
         impl Bind for Option<$type> {
-            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-                query.bind(self.as_ref().map(|$value| $stored))
+            fn bind_to(&self, parameters: Parameters) -> Parameters {
+                parameters.bind(self.as_ref().map(|$value| $stored))
             }
         }
     )*};
@@ -49,7 +53,6 @@ stored_as! {
     Number: |number| number.as_i64();
     Rev: |rev| rev.as_i64();
     Rates: |rates| rates.to_string();
-    Scope: |scope| scope.key();
     Millis: |moment| moment.get();
     State: |state| state_code(*state);
     Uid: |uid| uid.as_bytes().to_vec();
@@ -62,62 +65,76 @@ stored_as! {
 }
 
 impl Bind for str {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        query.bind(self.to_owned())
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        parameters.bind(self.to_owned())
     }
 }
 
 impl Bind for ChatKey {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.app, self.number).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.app, self.number).bind_to(parameters)
     }
 }
 
 impl Bind for MessageKey {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.chat, self.number).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.chat, self.number).bind_to(parameters)
+    }
+}
+
+impl Bind for Scope {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        scope_columns(*self)[..].bind_to(parameters)
+    }
+}
+
+impl Bind for Parameters {
+    fn bind_to(&self, mut parameters: Parameters) -> Parameters {
+        parameters.0.extend_from_slice(&self.0);
+        parameters
     }
 }
 
 impl Bind for CountKey {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        counted_columns(*self).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        counted_columns(*self).bind_to(parameters)
     }
 }
 
 impl Bind for Quota {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.chats, self.messages, self.bytes).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.chats, self.messages, self.bytes).bind_to(parameters)
     }
 }
 
 impl Bind for Count {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.n, self.bytes).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.n, self.bytes).bind_to(parameters)
     }
 }
 
 impl<T: Bind + ?Sized> Bind for &T {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        T::bind_to(self, query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        T::bind_to(self, parameters)
     }
 }
 
 impl<T: Bind> Bind for [T] {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        self.iter().fold(query, |query, item| item.bind_to(query))
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        self.iter()
+            .fold(parameters, |parameters, item| item.bind_to(parameters))
     }
 }
 
 impl<T: Bind> Bind for Vec<T> {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        self[..].bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        self[..].bind_to(parameters)
     }
 }
 
 impl Bind for () {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        query
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        parameters
     }
 }
 
@@ -126,10 +143,10 @@ macro_rules! tuples {
     () => {};
     ($first:ident $($rest:ident)*) => {
         impl<$first: Bind, $($rest: Bind),*> Bind for ($first, $($rest),*) {
-            fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+            fn bind_to(&self, parameters: Parameters) -> Parameters {
                 #[expect(non_snake_case, reason = "the values are named after their types")]
                 let ($first, $($rest),*) = self;
-                ($($rest,)*).bind_to($first.bind_to(query))
+                ($($rest,)*).bind_to($first.bind_to(parameters))
             }
         }
         tuples!($($rest)*);

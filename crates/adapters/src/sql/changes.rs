@@ -6,7 +6,7 @@
 //! one is committed, and would never return to that one.
 
 use super::decode::ColumnReader;
-use super::statement::{insert, insert_chunks, select_chunks};
+use super::statement::{insert, insert_chunks, placeholders, select_chunks};
 use super::{SqlStore, Tx};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,11 +15,12 @@ use model::{AppId, Change, ChangeKind, Millis, Number, User, clock};
 use std::collections::BTreeMap;
 
 /// Must be the last thing that a transaction writes: until the commit, no other one can change
-/// these applications.
-pub(super) async fn log_changes(tx: &mut Tx, changes: &BTreeMap<AppId, Vec<Change>>) -> Result<()> {
-    if changes.is_empty() {
-        return Ok(());
-    }
+/// these applications. Returns the position of the last change of each.
+pub(super) async fn log_changes(
+    tx: &mut Tx,
+    changes: &BTreeMap<AppId, Vec<Change>>,
+) -> Result<BTreeMap<AppId, i64>> {
+    let mut ends = BTreeMap::new();
     // In the order of the ids, so that concurrent writers do not deadlock.
     for mut apps in select_chunks(changes.iter().map(|(app, changes)| (*app, length(changes)))) {
         let mut previous = None;
@@ -29,29 +30,31 @@ pub(super) async fn log_changes(tx: &mut Tx, changes: &BTreeMap<AppId, Vec<Chang
                 *added = 0;
             }
         }
-        let sql = insert("feeds", &["app_id", "last"], apps.len()) + tx.dialect().or_add_to_last;
+        let or_add = (tx.dialect().or_update)("app_id", "last = last + NEW(last)");
+        let sql = insert("feeds", &["app_id", "last"], apps.len()) + &or_add;
         tx.run(sql, &apps).await?;
+        let apps: Vec<AppId> = apps.into_iter().map(|(app, _)| app).collect();
+        let sql = format!(
+            "SELECT app_id, last FROM feeds WHERE app_id IN ({})",
+            placeholders(apps.len())
+        );
+        for row in &tx.fetch_all(sql, apps).await? {
+            let mut row = ColumnReader::over(row);
+            ends.insert(row.app()?, row.get::<i64>()?);
+        }
     }
     let (mark, now) = (u32::from_be_bytes(clock::random_bytes()), clock::now());
     let mut rows = Vec::with_capacity(changes.len());
-    for (app, changes) in changes {
-        let items = encode_items(changes);
-        rows.push((app, app, app, length(changes) - 1, mark, now, items));
+    for ((app, changes), last) in changes.iter().zip(ends.values()) {
+        let first = last - length(changes) + 1;
+        rows.push((app, last, first, mark, now, encode_items(changes)));
     }
-    for chunk in insert_chunks(&rows, |(.., items)| 56 + items.len()) {
-        tx.run(insert_changes(chunk.len()), chunk).await?;
+    for chunk in insert_chunks(&rows, |(.., items)| 40 + items.len()) {
+        let columns = ["app_id", "last", "first", "mark", "noted_at", "items"];
+        tx.run(insert("changes", &columns, chunk.len()), chunk)
+            .await?;
     }
-    Ok(())
-}
-
-/// The positions come from `feeds` within the statement, which saves reading them first.
-fn insert_changes(rows: usize) -> String {
-    let last = "(SELECT last FROM feeds WHERE app_id = ?)";
-    let row = format!("(?, {last}, {last} - ?, ?, ?, ?)");
-    format!(
-        "INSERT INTO changes (app_id, last, first, mark, noted_at, items) VALUES {}",
-        vec![row; rows].join(", ")
-    )
+    Ok(ends)
 }
 
 fn length(changes: &[Change]) -> i64 {

@@ -1,6 +1,7 @@
 //! `Commits`: the ids of transactions, and the cursor into the journal.
 
 use super::decode::{ColumnReader, damaged};
+use super::journal_cursor::{LockedCursor, read_status};
 use super::restore::record_restore;
 use super::statement::{placeholders, select_chunks};
 use super::{SqlStore, Tx, journaled, sequences, writer};
@@ -9,22 +10,16 @@ use model::error::Result;
 use model::journal::ApplicationRow;
 use model::rows::Precondition;
 use model::{AppId, Millis, Scope, Uid};
-use ports::{Commits, Cursor, CursorMove, CursorStep, JournalStatus, KEEP_COMMITS_MS, Lease};
-use sqlx::any::AnyRow;
-use std::collections::{BTreeMap, HashSet};
+use ports::{Commits, CursorMove, CursorStep, JournalStatus, KEEP_COMMITS_MS, Lease};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-/// Selects the columns that `status` reads.
-const STATUS: &str = "SELECT entry_offset, written_at, checked_through, is_replaying, too_short_at, \
-     lease_holder, leased_until, (SELECT COALESCE(MAX(restored_at), 0) FROM restores) \
-     FROM journal_cursor WHERE id = 0";
-/// How many old ids one check removes. That is more than are added between two checks.
-const REMOVE_IDS: u32 = 10_000;
-const NEVER: Millis = Millis::new(0);
+/// How many rows with old ids one check removes. That is more than are added between two checks.
+const REMOVE_IDS: u32 = 5_000;
 
 #[async_trait]
 impl Commits for SqlStore {
     async fn status(&self) -> Result<JournalStatus> {
-        status(self.fetch_optional(STATUS, ()).await?)
+        read_status(&mut self.backend.session(&self.reads).await?).await
     }
 
     async fn begin_check(
@@ -34,19 +29,14 @@ impl Commits for SqlStore {
         now: Millis,
     ) -> Result<Option<JournalStatus>> {
         self.write(async |tx| {
-            let status = locked_status(tx).await?;
-            let (holder, until) = (lease.holder, lease.until);
-            match status.lease {
-                Some(held) if held.is_valid(now) && held.holder != holder => return Ok(None),
-                Some(held) if held.is_valid(now) => {}
-                Some(_) => take_lease(tx, lease).await?,
-                None => {
-                    let sql = "INSERT INTO journal_cursor (id, checked_through, is_replaying, \
-                               too_short_at, lease_holder, leased_until) VALUES (0, 0, 0, 0, ?, ?)";
-                    tx.run(sql, (holder, until)).await?;
-                }
+            let cursor = LockedCursor::lock(tx).await?;
+            let status = cursor.status;
+            match status.lease.filter(|held| held.is_valid(now)) {
+                Some(held) if held.holder != lease.holder => return Ok(None),
+                Some(_) => {}
+                None => cursor.write(tx, status, lease).await?,
             }
-            tx.record_commit(commit).await?;
+            cursor.record_commit(tx, commit).await?;
             Ok(Some(status))
         })
         .await
@@ -59,13 +49,11 @@ impl Commits for SqlStore {
     async fn record_loss(&self, commit: Uid, since: Millis, now: Millis) -> Result<()> {
         self.write(async |tx| {
             // First, because its lock lets concurrent checks record their losses in turn.
-            tx.run(
-                "UPDATE journal_cursor SET is_replaying = 1 WHERE id = 0",
-                (),
-            )
-            .await?;
+            let cursor = LockedCursor::lock(tx).await?;
+            tx.run("UPDATE journal_cursor SET is_replaying = 1", ())
+                .await?;
             record_restore(tx, since, now).await?;
-            tx.record_commit(commit).await
+            cursor.record_commit(tx, commit).await
         })
         .await
     }
@@ -73,7 +61,7 @@ impl Commits for SqlStore {
     async fn restore_application(&self, commit: Uid, row: &ApplicationRow) -> Result<()> {
         self.write(async |tx| {
             journaled::restore_application(tx, row).await?;
-            tx.record_commit(commit).await
+            tx.record_commit(commit, [row.app]).await
         })
         .await
     }
@@ -81,7 +69,8 @@ impl Commits for SqlStore {
     async fn restore_sequences(&self, commit: Uid, ends: &BTreeMap<Scope, u64>) -> Result<()> {
         self.write(async |tx| {
             sequences::restore(tx, ends).await?;
-            tx.record_commit(commit).await
+            let apps: Vec<AppId> = ends.keys().map(|scope| scope.app()).collect();
+            tx.record_commit(commit, apps).await
         })
         .await
     }
@@ -89,102 +78,81 @@ impl Commits for SqlStore {
     async fn restore_preconditions(&self, commit: Uid, checked: &[Precondition]) -> Result<()> {
         self.write(async |tx| {
             writer::add_preconditions(tx, checked).await?;
-            tx.record_commit(commit).await
+            let apps: Vec<AppId> = checked.iter().map(|one| one.chat.app).collect();
+            tx.record_commit(commit, apps).await
         })
         .await
     }
 
     async fn is_unknown(&self, app: AppId, moment: Millis) -> Result<bool> {
-        let sql = "SELECT id FROM journal_cursor WHERE checked_through > ? \
-                   AND NOT EXISTS (SELECT 1 FROM applications WHERE app_id = ?)";
-        Ok(self.fetch_optional(sql, (moment, app)).await?.is_some())
+        let mut tx = self.begin_read().await?;
+        let status = read_status(tx.session()).await?;
+        let sql = "SELECT app_id FROM applications WHERE app_id = ?";
+        let row = tx.fetch_optional(sql, app).await?;
+        tx.rollback().await;
+        Ok(status.checked_through > moment && row.is_none())
     }
-}
-
-async fn locked_status(tx: &mut Tx) -> Result<JournalStatus> {
-    let sql = format!("{STATUS}{}", tx.dialect().lock);
-    status(tx.fetch_optional(sql, ()).await?)
-}
-
-/// There is no row before the first check.
-fn status(row: Option<AnyRow>) -> Result<JournalStatus> {
-    let Some(row) = row else {
-        return Ok(JournalStatus {
-            cursor: None,
-            checked_through: NEVER,
-            is_replaying: false,
-            too_short_at: NEVER,
-            lease: None,
-            went_back_at: NEVER,
-        });
-    };
-    let mut row = ColumnReader::over(&row);
-    let cursor = row.get::<Option<i64>>()?.zip(row.optional_millis()?);
-    Ok(JournalStatus {
-        cursor: cursor.map(|(offset, written_at)| Cursor {
-            offset: offset.cast_unsigned(),
-            written_at,
-        }),
-        checked_through: row.millis()?,
-        is_replaying: row.flag()?,
-        too_short_at: row.millis()?,
-        lease: Some(Lease {
-            holder: row
-                .uid()?
-                .ok_or_else(|| damaged("a lease without a holder"))?,
-            until: row.millis()?,
-        }),
-        went_back_at: row.millis()?,
-    })
-}
-
-async fn take_lease(tx: &mut Tx, lease: Lease) -> Result<()> {
-    let sql = "UPDATE journal_cursor SET lease_holder = ?, leased_until = ? WHERE id = 0";
-    tx.run(sql, (lease.holder, lease.until)).await.map(drop)
 }
 
 async fn move_cursor(tx: &mut Tx, step: &CursorStep<'_>) -> Result<CursorMove> {
-    let status = locked_status(tx).await?;
+    let cursor = LockedCursor::lock(tx).await?;
+    let status = cursor.status;
     if status.cursor != step.from {
         return Ok(CursorMove::Outdated);
     }
-    take_lease(tx, step.lease).await?;
     let missing = missing(tx, step.commits).await?;
     if !missing.is_empty() {
+        cursor.write(tx, status, step.lease).await?;
         return Ok(CursorMove::Missing(missing));
     }
-    let sql = "UPDATE journal_cursor SET entry_offset = ?, written_at = ?, checked_through = ?, \
-               is_replaying = ?, too_short_at = ? WHERE id = 0";
-    let values = (
-        step.to.map(|to| (to.offset, to.written_at)).unzip(),
-        step.checked_through.unwrap_or(status.checked_through),
-        status.is_replaying && step.checked_through.is_none(),
-        step.too_short_at.unwrap_or(status.too_short_at),
-    );
-    tx.run(sql, values).await?;
+    let moved = JournalStatus {
+        cursor: step.to,
+        checked_through: step.checked_through.unwrap_or(status.checked_through),
+        is_replaying: status.is_replaying && step.checked_through.is_none(),
+        too_short_at: step.too_short_at.unwrap_or(status.too_short_at),
+        ..status
+    };
+    cursor.write(tx, moved, step.lease).await?;
     if let Some(commit) = step.commit {
-        tx.record_commit(commit).await?;
+        cursor.record_commit(tx, commit).await?;
     }
     if let Some(checked_through) = step.checked_through {
         // The lower of two times, so that one clock that was ahead removes nothing.
         let before = checked_through.min(status.checked_through);
-        let before = Uid::from_time(before.plus(-KEEP_COMMITS_MS), 0);
-        let sql = (tx.dialect().delete_some)("commits", "id", "id < ?");
-        tx.run(sql, (before, REMOVE_IDS)).await?;
+        remove_ids(tx, Uid::from_time(before.plus(-KEEP_COMMITS_MS), 0)).await?;
     }
     Ok(CursorMove::Moved)
 }
 
+/// Vitess has no LIMIT for a DELETE on several shards.
+async fn remove_ids(tx: &mut Tx, before: Uid) -> Result<()> {
+    let sql = "SELECT id FROM commits WHERE id < ? ORDER BY id LIMIT ?";
+    if let Some(last) = tx.fetch_all(sql, (before, REMOVE_IDS)).await?.last() {
+        let last = ColumnReader::over(last).uid()?;
+        tx.run("DELETE FROM commits WHERE id <= ?", last).await?;
+    }
+    Ok(())
+}
+
+/// The ids of which at least one copy is missing.
 async fn missing(tx: &mut Tx, commits: &HashSet<Uid>) -> Result<HashSet<Uid>> {
     let mut missing = commits.clone();
+    let mut found: HashMap<Uid, u64> = HashMap::new();
     for ids in select_chunks(commits.iter().copied()) {
         let sql = format!(
-            "SELECT id FROM commits WHERE id IN ({})",
+            "SELECT id, copies FROM commits WHERE id IN ({})",
             placeholders(ids.len())
         );
         for row in &tx.fetch_all(sql, &ids).await? {
-            let id = ColumnReader::over(row).uid()?;
-            missing.remove(&id.ok_or_else(|| damaged("a commit without an id"))?);
+            let mut row = ColumnReader::over(row);
+            let id = row
+                .uid()?
+                .ok_or_else(|| damaged("a commit without an id"))?;
+            let found = found.entry(id).or_default();
+            *found += 1;
+            if *found == row.count()? {
+                missing.remove(&id);
+            }
         }
     }
     Ok(missing)

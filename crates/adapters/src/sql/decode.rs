@@ -1,5 +1,6 @@
 //! Decodes result rows into the types of `rows` and `model`.
 
+use super::driver::{Column, Row};
 use model::error::{Error, Result};
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
@@ -8,15 +9,17 @@ use model::{
     Quota, Rev, Scope, State, Token, Uid,
 };
 use ports::StoredRequest;
-use sqlx::any::AnyRow;
-use sqlx::{Any, Decode, Row, Type};
 
 pub(super) const LIVE: i64 = 0;
 pub(super) const DELETED: i64 = 1;
+/// The state of a deleted application once its other rows are removed.
+pub(super) const REMOVED: i64 = 2;
 pub(super) const KIND_CHATS: i64 = 0;
 pub(super) const KIND_MESSAGES: i64 = 1;
 pub(super) const KIND_TOTAL: i64 = 2;
 pub(super) const KIND_MEMBERS: i64 = 3;
+/// Only scopes have this kind.
+pub(super) const KIND_REVS: i64 = 2;
 
 /// `m.app_id, m.chat_number, ..`
 pub(super) fn prefixed(prefix: &str, columns: &[&str]) -> String {
@@ -44,23 +47,30 @@ pub(super) fn counted_columns(counted: CountKey) -> (i64, i64, i64) {
     }
 }
 
+/// The columns `app_id`, `kind` and `chat_number` that identify a scope.
+pub(super) fn scope_columns(scope: Scope) -> [i64; 3] {
+    match scope {
+        Scope::Chats(app) => [app.get(), KIND_CHATS, 0],
+        Scope::Messages(chat) => [chat.app.get(), KIND_MESSAGES, chat.number.as_i64()],
+        Scope::Revs(chat) => [chat.app.get(), KIND_REVS, chat.number.as_i64()],
+    }
+}
+
 /// Reads the columns of a row one after the other, in the order of the SELECT.
 pub(super) struct ColumnReader<'r> {
-    row: &'r AnyRow,
+    row: &'r Row,
     column: usize,
 }
 
 impl<'r> ColumnReader<'r> {
-    pub(super) fn over(row: &'r AnyRow) -> Self {
+    pub(super) fn over(row: &'r Row) -> Self {
         Self { row, column: 0 }
     }
 
-    pub(super) fn get<T: Decode<'r, Any> + Type<Any>>(&mut self) -> Result<T> {
+    pub(super) fn get<T: Column>(&mut self) -> Result<T> {
         let column = self.column;
         self.column += 1;
-        self.row
-            .try_get(column)
-            .map_err(|error| damaged(&format!("column {column}: {error}")))
+        T::read(self.row, column).map_err(|error| damaged(&format!("column {column}: {error}")))
     }
 
     pub(super) fn app(&mut self) -> Result<AppId> {
@@ -187,9 +197,22 @@ impl<'r> ColumnReader<'r> {
         Token::parse(&text).ok_or_else(|| damaged("a token"))
     }
 
+    /// Reads `app_id`, `kind` and `chat_number`.
     pub(super) fn scope(&mut self) -> Result<Scope> {
-        let key: String = self.get()?;
-        Scope::parse(&key).ok_or_else(|| damaged("a scope"))
+        match (self.app()?, self.get()?, self.optional_number()?) {
+            (app, KIND_CHATS, None) => Ok(Scope::Chats(app)),
+            (app, KIND_MESSAGES, Some(chat)) => Ok(Scope::Messages(app.chat(chat))),
+            (app, KIND_REVS, Some(chat)) => Ok(Scope::Revs(app.chat(chat))),
+            _ => Err(damaged("a scope")),
+        }
+    }
+
+    pub(super) fn integers<const N: usize>(&mut self) -> Result<[i64; N]> {
+        let mut integers = [0; N];
+        for integer in &mut integers {
+            *integer = self.get()?;
+        }
+        Ok(integers)
     }
 
     pub(super) fn cause(&mut self) -> Result<GapCause> {

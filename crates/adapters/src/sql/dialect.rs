@@ -22,13 +22,10 @@ pub(super) struct Dialect {
     pub(super) by_uid: &'static str,
     /// A join that the database executes in the order in which the tables are written.
     pub(super) join_in_order: &'static str,
-    /// Appended to an INSERT into `counts`: if the count exists, adds the new `n` and `bytes` to it
-    /// instead.
-    pub(super) or_add_to_count: &'static str,
-    /// The same for an INSERT into `feeds` and its column `last`.
-    pub(super) or_add_to_last: &'static str,
-    /// Appended to an INSERT into `purges`: replaces a row that exists.
-    pub(super) or_restart_purge: &'static str,
+    /// Appended to an INSERT into a table with this primary key: makes the assignments in a row
+    /// that exists. `NEW(column)` is the value that would have been inserted. In MySQL, an
+    /// assignment sees the results of those before it.
+    pub(super) or_update: fn(primary_key: &str, assignments: &str) -> String,
     /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter
     /// limits how many it deletes.
     pub(super) delete_some: fn(table: &str, primary_key: &str, condition: &str) -> String,

@@ -2,10 +2,10 @@
 
 use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES};
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
-use super::{Tx, purge_cursors};
-use model::AppId;
+use super::{SqlStore, Tx, purge_cursors, watermarks};
 use model::error::Result;
 use model::rows::{Count, CountKey};
+use model::{AppId, Scope};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Ledger rows deleted by one statement.
@@ -14,28 +14,50 @@ const COUNT_KEY: &str = "kind = ? AND app_id = ? AND chat_number = ?";
 /// Bytes bound for one row of `counts`.
 const COUNT_BYTES: usize = 40;
 
-/// Folds at most `limit` rows of the ledger; returns how many.
-///
+impl SqlStore {
+    /// Folds at most `limit` rows of the ledger, one partition after the other; returns how many.
+    pub(super) async fn fold_ledger(&self, limit: u32) -> Result<u32> {
+        let sql = "SELECT DISTINCT app_id FROM count_ledger ORDER BY app_id LIMIT ?";
+        let rows = self.fetch_all(sql, limit).await?;
+        let apps = rows.iter().map(|row| ColumnReader::over(row).app());
+        let apps: Vec<AppId> = apps.collect::<Result<_>>()?;
+        let partitions = self.backend.partitions.split(apps, |app| *app);
+        let chunks: Vec<_> = partitions.into_values().flat_map(select_chunks).collect();
+        let mut left = limit;
+        for apps in chunks {
+            left -= self.write(async |tx| fold(tx, &apps, left).await).await?;
+            if left == 0 {
+                break;
+            }
+        }
+        Ok(limit - left)
+    }
+}
+
 /// Exactly the rows that were read are deleted: a row committed meanwhile with a smaller id would
 /// be lost to `DELETE .. WHERE id <= max`.
-pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
+async fn fold(tx: &mut Tx, apps: &[AppId], limit: u32) -> Result<u32> {
     let sql = format!(
-        "SELECT id, n, bytes, kind, app_id, chat_number FROM count_ledger ORDER BY id LIMIT ?{}",
+        "SELECT id, n, bytes, kind, app_id, chat_number FROM count_ledger{} WHERE app_id IN ({}) LIMIT ?{}",
+        tx.dialect().by_key,
+        placeholders(apps.len()),
         tx.dialect().skip_locked
     );
-    let rows = tx.fetch_all(sql, limit).await?;
-    let mut ids: Vec<i64> = Vec::with_capacity(rows.len());
+    let rows = tx.fetch_all(sql, (apps, limit)).await?;
+    let mut ids: BTreeMap<AppId, Vec<i64>> = BTreeMap::new();
     let mut sums: BTreeMap<CountKey, Count> = BTreeMap::new();
-    let mut with_new_messages = BTreeSet::new();
+    let mut with_new_rows = BTreeSet::new();
     for row in &rows {
         let mut row = ColumnReader::over(row);
-        ids.push(row.get()?);
-        let (change, key) = (row.n_and_bytes()?, counted(&mut row)?);
+        let (id, change, key) = (row.get()?, row.n_and_bytes()?, counted(&mut row)?);
+        let scope = match key {
+            CountKey::MessagesOf(chat) => Scope::Messages(chat),
+            CountKey::ChatsOf(app) | CountKey::TotalOf(app) => Scope::Chats(app),
+        };
+        ids.entry(scope.app()).or_default().push(id);
         *sums.entry(key).or_default() += change;
-        if let CountKey::MessagesOf(chat) = key
-            && change.n > 0
-        {
-            with_new_messages.insert(chat);
+        if change.n > 0 {
+            with_new_rows.insert(scope);
         }
     }
     sums.retain(|_, sum| *sum != Count::default());
@@ -43,9 +65,23 @@ pub(super) async fn fold(tx: &mut Tx, limit: u32) -> Result<u32> {
     let sums: Vec<(CountKey, Count)> = sums.into_iter().collect();
     add_to_counts(tx, &sums).await?;
     remove_zeros(tx, &sums).await?;
-    delete_entries(tx, &ids).await?;
-    purge_cursors::start_if_deleted(tx, with_new_messages).await?;
-    Ok(u32::try_from(ids.len()).expect("at most `limit` rows were read"))
+    for (app, ids) in ids {
+        delete_entries(tx, app, &ids).await?;
+    }
+    watermarks::mark_changed(tx, &with_new_rows).await?;
+    let chats = with_new_rows.into_iter().filter_map(|scope| match scope {
+        Scope::Messages(chat) => Some(chat),
+        Scope::Chats(_) | Scope::Revs(_) => None,
+    });
+    purge_cursors::start_if_deleted(tx, chats.collect()).await?;
+    Ok(u32::try_from(rows.len()).expect("at most `limit` rows were read"))
+}
+
+/// Adds to this many counts. Each binds its key, `n` and `bytes`.
+pub(super) fn add_to_counts_sql(tx: &Tx, counts: usize) -> String {
+    let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
+    let add = "n = n + NEW(n), bytes = bytes + NEW(bytes)";
+    insert("counts", &columns, counts) + &(tx.dialect().or_update)("kind, app_id, chat_number", add)
 }
 
 /// Adds to these counts, which are sorted by key, and thereby to the totals of their applications.
@@ -53,8 +89,7 @@ pub(super) async fn add_to_counts(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Re
     // Totals have the highest keys, so they come last.
     let sums: Vec<(CountKey, Count)> = sums.iter().copied().chain(totals(sums)).collect();
     for chunk in insert_chunks(&sums, |_| COUNT_BYTES) {
-        let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
-        let sql = insert("counts", &columns, chunk.len()) + tx.dialect().or_add_to_count;
+        let sql = add_to_counts_sql(tx, chunk.len());
         tx.run(sql, chunk).await?;
     }
     Ok(())
@@ -96,7 +131,7 @@ pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Res
 /// Deletes by id, although most ids are consecutive: for a range, the database would also look at
 /// the row after it, and wait for the transaction that is inserting that row. A range would save
 /// little anyway, because most of the time is spent on the rows themselves.
-async fn delete_entries(tx: &mut Tx, ids: &[i64]) -> Result<()> {
+async fn delete_entries(tx: &mut Tx, app: AppId, ids: &[i64]) -> Result<()> {
     for chunk in ids.chunks(ROWS_PER_DELETE) {
         // A full chunk is one statement; a smaller one is split and padded like any list of keys.
         let lists = match chunk.len() {
@@ -105,10 +140,10 @@ async fn delete_entries(tx: &mut Tx, ids: &[i64]) -> Result<()> {
         };
         for ids in lists {
             let sql = format!(
-                "DELETE FROM count_ledger WHERE id IN ({})",
+                "DELETE FROM count_ledger WHERE app_id = ? AND id IN ({})",
                 placeholders(ids.len())
             );
-            tx.run(sql, &ids).await?;
+            tx.run(sql, (app, &ids)).await?;
         }
     }
     Ok(())

@@ -1,35 +1,57 @@
 //! The ledger of gaps: numbers that were assigned but never stored.
 
 use super::bind::Bind;
-use super::decode::ColumnReader;
+use super::decode::{ColumnReader, KIND_MESSAGES};
+use super::driver::Parameters;
+use super::keys::SCOPE_KEY;
+use super::list::ListQuery;
 use super::statement::insert;
-use super::{SqlQuery, SqlStore, Tx};
+use super::{SqlStore, Tx, watermarks};
 use model::error::Result;
 use model::{Gap, Millis, Number, Scope};
 use ports::Explanation;
-use sqlx::any::AnyRow;
-
-/// Gaps checked in one step of `trim_gaps`.
-const TRIM_GAPS: i64 = 1000;
-
-/// Selects the columns that `gap` reads.
-const SELECT_GAPS: &str = "SELECT scope, lo, hi, cause, noted_at FROM number_gaps";
-
-fn gap(row: &AnyRow) -> Result<(Scope, Gap)> {
-    let mut row = ColumnReader::over(row);
-    Ok((row.scope()?, row.gap()?))
-}
 
 impl SqlStore {
-    /// The next gaps after `lo` in `scope`; if there are none, those of the following scopes.
-    pub(super) async fn gaps_after(&self, scope: &str, lo: i64) -> Result<Vec<(Scope, Gap)>> {
-        let same = format!("{SELECT_GAPS} WHERE scope = ? AND lo > ? ORDER BY lo LIMIT ?");
-        let mut rows = self.fetch_all(same, (scope, lo, TRIM_GAPS)).await?;
-        if rows.is_empty() {
-            let next = format!("{SELECT_GAPS} WHERE scope > ? ORDER BY scope, lo LIMIT ?");
-            rows = self.fetch_all(next, (scope, TRIM_GAPS)).await?;
+    /// Looks at the next `limit` gaps. Usually none of them has a row, so that is found out before
+    /// a write transaction.
+    pub(super) async fn trim_next_gaps(&self, limit: u32, stubs_before: Millis) -> Result<u64> {
+        let columns = format!(
+            "g.app_id, g.kind, g.chat_number, g.lo, g.noted_at, \
+             (SELECT MAX(CASE WHEN m.uid IS NULL AND m.alias_of IS NULL THEN 0 ELSE 1 END) FROM messages m \
+             WHERE g.kind = {KIND_MESSAGES} AND m.app_id = g.app_id AND m.chat_number = g.chat_number \
+             AND m.number >= g.lo AND m.number <= g.hi)"
+        );
+        let list = ListQuery {
+            keys: "g.app_id, g.kind, g.chat_number, g.lo",
+            columns: &columns,
+            key: |row| row.integers(),
+            row: |row| {
+                Ok((
+                    row.scope()?,
+                    row.number()?,
+                    row.millis()?,
+                    row.get::<Option<i64>>()?,
+                ))
+            },
+        };
+        let order = ["g.app_id", "g.kind", "g.chat_number", "g.lo"];
+        let page = self.next_page_of_sweep(
+            "gaps",
+            &list,
+            "FROM number_gaps g WHERE 0 = 0",
+            order,
+            limit,
+        );
+        let mut trimmed = 0;
+        for (scope, from, noted_at, is_any_stored) in page.await? {
+            let is_old = noted_at < stubs_before;
+            if is_any_stored.is_some_and(|is_any_stored| is_any_stored != 0 || is_old) {
+                trimmed += self
+                    .write(async |tx| trim(tx, scope, from, is_old).await)
+                    .await?;
+            }
         }
-        rows.iter().map(gap).collect()
+        Ok(trimmed)
     }
 }
 
@@ -53,11 +75,11 @@ pub(super) fn present_sql(scope: Scope) -> Option<&'static str> {
 pub(super) struct NumberRange(pub(super) Scope, pub(super) u64, pub(super) u64);
 
 impl Bind for NumberRange {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
         match *self {
-            Self(Scope::Chats(app), lo, hi) => (app, lo, hi).bind_to(query),
+            Self(Scope::Chats(app), lo, hi) => (app, lo, hi).bind_to(parameters),
             Self(Scope::Messages(chat) | Scope::Revs(chat), lo, hi) => {
-                (chat, lo, hi).bind_to(query)
+                (chat, lo, hi).bind_to(parameters)
             }
         }
     }
@@ -73,84 +95,23 @@ async fn present_in(tx: &mut Tx, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u
         .collect()
 }
 
-pub(super) async fn mark_all_seen(tx: &mut Tx, seen: &[(Scope, u64)], now: Millis) -> Result<()> {
-    for (scope, seen) in seen {
-        set_marks(tx, *scope, *seen, now).await?;
-    }
-    Ok(())
-}
-
-async fn set_marks(tx: &mut Tx, scope: Scope, seen: u64, now: Millis) -> Result<()> {
-    let sql = format!(
-        "SELECT seen FROM gap_watermarks WHERE scope = ?{}",
-        tx.dialect().lock
-    );
-    match tx.fetch_optional(sql, scope).await? {
-        None => {
-            let sql = insert(
-                "gap_watermarks",
-                &["scope", "explained", "seen", "seen_at"],
-                1,
-            );
-            tx.run(sql, (scope, 0_i64, seen, now)).await?;
-        }
-        Some(row) => {
-            let pending: Option<i64> = ColumnReader::over(&row).get()?;
-            if pending.is_none() {
-                let sql = "UPDATE gap_watermarks SET seen = ?, seen_at = ? WHERE scope = ?";
-                tx.run(sql, (seen, now, scope)).await?;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Every number up to the returned one is a row, an alias or a gap. `None` if the scope has no
-/// watermark yet. Locks the watermark until the transaction ends.
-pub(super) async fn explained(tx: &mut Tx, scope: Scope) -> Result<Option<u64>> {
-    let sql = format!(
-        "SELECT explained FROM gap_watermarks WHERE scope = ?{}",
-        tx.dialect().lock
-    );
-    let row = tx.fetch_optional(sql, scope).await?;
-    row.map(|row| ColumnReader::over(&row).count()).transpose()
-}
-
-pub(super) async fn explain_all(tx: &mut Tx, explanations: &[Explanation]) -> Result<()> {
-    for explanation in explanations {
-        explain(tx, explanation).await?;
-    }
-    Ok(())
-}
-
-async fn explain(tx: &mut Tx, explanation: &Explanation) -> Result<()> {
-    let Explanation {
+/// Explanations of the same scope must be in ascending order.
+pub(super) async fn explain_all(tx: &mut Tx, mut explanations: Vec<&Explanation>) -> Result<()> {
+    // In the order in which other transactions lock the watermarks.
+    explanations.sort_by_key(|explanation| explanation.scope);
+    for &Explanation {
         scope,
-        gaps,
+        ref gaps,
         through,
-    } = explanation;
-    let (scope, through) = (*scope, *through);
-    for gap in gaps {
-        let stored = present_in(tx, scope, gap.from.get() - 1, gap.to.get()).await?;
-        for gap in remaining_parts(gap, &stored) {
-            insert_gap(tx, scope, &gap).await?;
-            remove_stubs(tx, scope, &gap).await?;
-        }
-    }
-    match explained(tx, scope).await? {
-        None => {
-            let sql = insert("gap_watermarks", &["scope", "explained"], 1);
-            tx.run(sql, (scope, through)).await?;
-        }
-        Some(explained) => {
-            let explained = explained.max(through);
-            // A `seen` above `explained` was set by another pass and is still to be explained, so
-            // it is kept. MySQL assigns from left to right, so `seen_at` comes before `seen`.
-            let sql = "UPDATE gap_watermarks SET explained = ?, \
-                       seen_at = CASE WHEN seen > ? THEN seen_at END, \
-                       seen = CASE WHEN seen > ? THEN seen END WHERE scope = ?";
-            tx.run(sql, (explained, explained, explained, scope))
-                .await?;
+    } in explanations
+    {
+        // First, because its lock waits for a worker that is storing a late create.
+        watermarks::raise(tx, scope, through).await?;
+        for gap in gaps {
+            let stored = present_in(tx, scope, gap.from.get() - 1, gap.to.get()).await?;
+            for gap in remaining_parts(gap, &stored) {
+                insert_gap(tx, scope, &gap).await?;
+            }
         }
     }
     Ok(())
@@ -164,44 +125,45 @@ async fn insert_gap(tx: &mut Tx, scope: Scope, gap: &Gap) -> Result<()> {
         noted_at,
     } = *gap;
     let sql = format!(
-        "SELECT lo FROM number_gaps WHERE scope = ? AND lo = ?{}",
+        "SELECT lo FROM number_gaps WHERE {SCOPE_KEY} AND lo = ?{}",
         tx.dialect().lock
     );
     if tx.fetch_optional(sql, (scope, from)).await?.is_some() {
         return Ok(());
     }
-    let columns = ["scope", "lo", "hi", "cause", "noted_at"];
+    let columns = [
+        "app_id",
+        "kind",
+        "chat_number",
+        "lo",
+        "hi",
+        "cause",
+        "noted_at",
+    ];
     let values = (scope, from, to, cause.as_str(), noted_at);
     tx.run(insert("number_gaps", &columns, 1), values).await?;
     Ok(())
 }
 
-async fn remove_stubs(tx: &mut Tx, scope: Scope, gap: &Gap) -> Result<()> {
-    let sql = match scope {
-        Scope::Messages(_) => {
-            "DELETE FROM messages WHERE app_id = ? AND chat_number = ? AND number > ? AND number <= ? \
-             AND uid IS NULL AND alias_of IS NULL"
-        }
-        // A stub of a chat may contain stored messages, so it is kept.
-        Scope::Chats(_) | Scope::Revs(_) => return Ok(()),
-    };
-    tx.run(sql, NumberRange(scope, gap.from.get() - 1, gap.to.get()))
-        .await?;
-    Ok(())
-}
-
-/// Removes the numbers that have been stored in the meantime from one gap; returns how many.
-pub(super) async fn trim_one(tx: &mut Tx, scope: Scope, from: Number) -> Result<u64> {
+/// Removes the numbers that have been stored in the meantime from a gap of messages; returns how
+/// many. If the gap `is_old`, also deletes its stubs.
+async fn trim(tx: &mut Tx, scope: Scope, from: Number, is_old: bool) -> Result<u64> {
     let sql = format!(
-        "{SELECT_GAPS} WHERE scope = ? AND lo = ?{}",
+        "SELECT lo, hi, cause, noted_at FROM number_gaps WHERE {SCOPE_KEY} AND lo = ?{}",
         tx.dialect().lock
     );
     let Some(row) = tx.fetch_optional(sql, (scope, from)).await? else {
         return Ok(0);
     };
-    let (_, gap) = gap(&row)?;
-    let stored = present_in(tx, scope, gap.from.get() - 1, gap.to.get()).await?;
-    let sql = "DELETE FROM number_gaps WHERE scope = ? AND lo = ?";
+    let gap = ColumnReader::over(&row).gap()?;
+    let (lo, hi) = (gap.from.get() - 1, gap.to.get());
+    if is_old {
+        let sql = "DELETE FROM messages WHERE app_id = ? AND chat_number = ? AND number > ? AND number <= ? \
+                   AND uid IS NULL AND alias_of IS NULL";
+        tx.run(sql, NumberRange(scope, lo, hi)).await?;
+    }
+    let stored = present_in(tx, scope, lo, hi).await?;
+    let sql = format!("DELETE FROM number_gaps WHERE {SCOPE_KEY} AND lo = ?");
     tx.run(sql, (scope, from)).await?;
     for rest in remaining_parts(&gap, &stored) {
         insert_gap(tx, scope, &rest).await?;

@@ -94,7 +94,6 @@ impl GlobalReader for SqlStore {
         // stored on the new one, and nothing would ask to index these rows again.
         self.backend.probe().await?;
         let join = self.backend.dialect.join_in_order;
-        // Selects only what the index needs: the `Any` driver converts every selected column.
         let sql = format!(
             "SELECT m.app_id, m.chat_number, m.number, m.uid, m.rev, m.content_rev, m.content, m.author, m.created_at, \
              m.state, c.state, a.state FROM messages m \

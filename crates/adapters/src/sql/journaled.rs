@@ -37,7 +37,7 @@ impl SqlStore {
             let Some(app) = app else {
                 return Ok((value, None));
             };
-            tx.record_commit(commit).await?;
+            tx.record_commit(commit, [app]).await?;
             Ok((value, Some(read_application(tx, app).await?)))
         });
         let (value, row) = written.await?;

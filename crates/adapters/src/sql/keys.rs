@@ -3,3 +3,4 @@
 pub(super) const CHAT_KEY: &str = "app_id = ? AND number = ?";
 pub(super) const MESSAGE_KEY: &str = "app_id = ? AND chat_number = ? AND number = ?";
 pub(super) const PRECONDITION_KEY: &str = "app_id = ? AND chat_number = ? AND rev = ?";
+pub(super) const SCOPE_KEY: &str = "app_id = ? AND kind = ? AND chat_number = ?";

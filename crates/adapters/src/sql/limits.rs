@@ -2,9 +2,8 @@
 //! the primary.
 
 use super::Backend;
+use super::driver::Connection;
 use futures::FutureExt;
-use sqlx::Any;
-use sqlx::pool::PoolConnection;
 use std::io::{Error as IoError, ErrorKind};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -56,7 +55,7 @@ impl Limits {
 
     /// Returns a connection to a server to its pool, in the background, or closes it if the server
     /// does not answer. Any other connection returns when it is dropped.
-    pub(super) fn release(&mut self, conn: &mut PoolConnection<Any>) {
+    pub(super) fn release(&mut self, conn: &mut Connection) {
         let (Some(failovers), Ok(runtime)) = (self.failovers.take(), Handle::try_current()) else {
             return;
         };
@@ -64,7 +63,6 @@ impl Limits {
             timeout: RELEASE_TIMEOUT,
             failovers: Some(failovers),
         };
-        // Dropping this future closes the connection.
         let release = conn.return_to_pool().map(Ok);
         runtime.spawn(async move { limits.run(release).await });
     }

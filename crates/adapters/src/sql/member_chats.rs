@@ -1,7 +1,8 @@
 //! Reads the chats of a user, with the last message and the number of unread ones.
 //!
 //! Both are looked for among the newest rows of a chat only. Otherwise one chat with millions of
-//! deleted messages, or of messages by the user alone, would make each list slow.
+//! deleted messages, or of messages by the user alone, would make each list slow. These rows are
+//! filtered with CASE, because Vitess would apply an outer WHERE before the inner LIMIT.
 
 use super::Tx;
 use super::decode::{ColumnReader, LIVE};
@@ -133,9 +134,9 @@ async fn messages(tx: &mut Tx, keys: Vec<MessageKey>) -> Result<HashMap<Number, 
 /// The last live message of a chat.
 async fn last_live(tx: &mut Tx, chat: ChatKey) -> Result<Option<MessageKey>> {
     let sql = format!(
-        "SELECT number FROM (SELECT number, state, uid FROM messages WHERE app_id = ? AND chat_number = ? \
-         ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest \
-         WHERE state = {LIVE} AND uid IS NOT NULL ORDER BY number DESC LIMIT 1"
+        "SELECT MAX(CASE WHEN state = {LIVE} AND uid IS NOT NULL THEN number END) \
+         FROM (SELECT number, state, uid FROM messages WHERE app_id = ? AND chat_number = ? \
+         ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest"
     );
     let row = tx.fetch_optional(sql, chat).await?;
     let number = match &row {
@@ -148,11 +149,11 @@ async fn last_live(tx: &mut Tx, chat: ChatKey) -> Result<Option<MessageKey>> {
 /// The live messages of others above `read_through`, at most `MemberChat::MAX_UNREAD`.
 async fn unread(tx: &mut Tx, chat: ChatKey, user: &User, read_through: u64) -> Result<u64> {
     let sql = format!(
-        "SELECT COUNT(*) FROM (SELECT state, uid, author FROM messages WHERE app_id = ? AND chat_number = ? \
-         AND number > ? ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest \
-         WHERE state = {LIVE} AND uid IS NOT NULL AND (author IS NULL OR author <> ?)"
+        "SELECT COUNT(CASE WHEN state = {LIVE} AND (author IS NULL OR author <> ?) THEN uid END) \
+         FROM (SELECT state, uid, author FROM messages WHERE app_id = ? AND chat_number = ? \
+         AND number > ? ORDER BY number DESC LIMIT {MAX_ROWS}) AS newest"
     );
-    let row = tx.fetch_optional(sql, (chat, read_through, user)).await?;
+    let row = tx.fetch_optional(sql, (user, chat, read_through)).await?;
     let count = row
         .as_ref()
         .map_or(Ok(0), |row| ColumnReader::over(row).count())?;

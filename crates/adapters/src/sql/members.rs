@@ -3,6 +3,8 @@
 use super::applications::lock_application;
 use super::changes::log_changes;
 use super::decode::{ColumnReader, KIND_MEMBERS, damaged};
+use super::driver::Row;
+use super::fold::add_to_counts_sql;
 use super::member_chats::chats_of_member;
 use super::read_positions::ReadPosition;
 use super::statement::insert;
@@ -11,7 +13,6 @@ use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{Change, ChangeKind, InvalidValue, Member, MemberChat, Number, Page, TenantId, User};
 use ports::Members;
-use sqlx::any::AnyRow;
 use std::collections::HashMap;
 
 const MEMBER_KEY: &str = "app_id = ? AND user = ? AND chat_number = ?";
@@ -61,7 +62,7 @@ impl Members for SqlStore {
         let rows = self
             .fetch_all(sql, (tenant, chat, after, i64::from(limit) + 1))
             .await?;
-        let members = rows.iter().map(|row: &AnyRow| {
+        let members = rows.iter().map(|row: &Row| {
             let mut row = ColumnReader::over(row);
             let user = row.text(User::from_stored)?;
             Ok(Member {
@@ -80,7 +81,7 @@ impl Members for SqlStore {
     async fn memberships(&self, tenant: TenantId, user: &User) -> Result<HashMap<Number, u64>> {
         let sql = "SELECT chat_number, since FROM members WHERE app_id = ? AND user = ?";
         let rows = self.fetch_all(sql, (tenant, user)).await?;
-        let membership = |row: &AnyRow| {
+        let membership = |row: &Row| {
             let mut row = ColumnReader::over(row);
             Ok((row.number()?, row.count()?))
         };
@@ -157,12 +158,10 @@ async fn add(
         let problem = InvalidValue::new(problem, "remove one of them first");
         return Err(Error::invalid("user", problem));
     }
-    log_change(tx, ChangeKind::Created, tenant, chat, user).await?;
+    let since = log_change(tx, ChangeKind::Created, tenant, chat, user).await?;
     // The position is known only now, so this one row is written after the log.
-    let sql = format!(
-        "UPDATE members SET since = (SELECT last FROM feeds WHERE app_id = ?) WHERE {MEMBER_KEY}"
-    );
-    tx.run(sql, (tenant, member)).await?;
+    let sql = format!("UPDATE members SET since = ? WHERE {MEMBER_KEY}");
+    tx.run(sql, (since, member)).await?;
     Ok(true)
 }
 
@@ -178,24 +177,25 @@ async fn remove(tx: &mut Tx, tenant: TenantId, chat: Number, user: &User) -> Res
 
 /// Without the ledger, because each change of a member locks the log of its application anyway.
 async fn add_to_count(tx: &mut Tx, tenant: TenantId, chat: Number, members: i64) -> Result<()> {
-    let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
-    let sql = insert("counts", &columns, 1) + tx.dialect().or_add_to_count;
+    let sql = add_to_counts_sql(tx, 1);
     let count = (KIND_MEMBERS, tenant, chat);
     tx.run(sql, (count, members, 0_i64)).await.map(drop)
 }
 
+/// Returns its position.
 async fn log_change(
     tx: &mut Tx,
     kind: ChangeKind,
     tenant: TenantId,
     chat: Number,
     user: &User,
-) -> Result<()> {
+) -> Result<i64> {
     let change = Change {
         kind,
         chat,
         message: None,
         user: Some(user.clone()),
     };
-    log_changes(tx, &[(tenant.app(), vec![change])].into()).await
+    let ends = log_changes(tx, &[(tenant.app(), vec![change])].into()).await?;
+    Ok(ends[&tenant.app()])
 }

@@ -1,9 +1,10 @@
-//! Opening the store on MySQL 8 and later, or MariaDB 10.6 and later.
+//! Opening the store on MySQL 8 and later, MariaDB 10.6 and later, or Vitess.
 //!
 //! Connections are opened when the first statement needs them, so programs and servers may start in
 //! any order, and programs reconnect to a server that was down. Write transactions run at READ
 //! COMMITTED, where a search for missing rows locks no gaps. Pages are read from one snapshot.
 
+mod copy;
 mod errors;
 mod exclusive;
 mod migrate;
@@ -14,18 +15,20 @@ pub use migrate::{DatabaseOwner, Migrated, after_restore, migrate, migrate_for};
 pub use system_id::SeparatedCopy;
 
 use super::dialect::Dialect;
+use super::driver::Pool;
 use super::limits::with_timeout;
 use super::pool::{CONNECT_TIMEOUT, Connections, PROBE_DELAY};
 use super::{Backend, SqlStore};
 use crate::batcher::Batcher;
 use crate::identity::Identity;
+use model::Partitions;
 use model::endpoint::Endpoint;
 use model::error::{Error, Result};
 use primary::Primary;
 use secrecy::ExposeSecret;
-use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
+use sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions, MySqlSslMode};
 use sqlx::pool::PoolConnectionMetadata;
-use sqlx::{AnyConnection, ConnectOptions, Connection, Executor};
+use sqlx::{ConnectOptions, Connection, Executor, MySqlConnection};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::{Arc, Weak};
@@ -40,34 +43,36 @@ pub struct MysqlSettings {
     pub ca_file: Option<PathBuf>,
     /// The maximum number of connections.
     pub connections: u32,
+    pub partitions: Partitions,
 }
 
 /// Executed on every new connection.
 ///
 /// Lock timeouts are short: a statement that waits longer fails with `Busy` and can be retried.
-/// `PIPES_AS_CONCAT` makes `||` concatenate strings, as in SQLite. `wait_timeout` ends the
-/// transaction of a process that was suspended: its lock in `feeds` would stop every other writer
-/// of the application.
+/// `wait_timeout` ends the transaction of a process that was suspended: its lock in `feeds` would
+/// stop every other writer of the application.
 const BEGIN_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
     SET SESSION sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION,\
-    ONLY_FULL_GROUP_BY,PIPES_AS_CONCAT', innodb_lock_wait_timeout = 5, lock_wait_timeout = 10, \
+    ONLY_FULL_GROUP_BY', innodb_lock_wait_timeout = 5, lock_wait_timeout = 10, \
     wait_timeout = 10";
 
 static MYSQL: Dialect = Dialect {
     begin_read: "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
                  START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
-    begin_write: "START TRANSACTION",
+    // Vitess keeps the level of the previous transaction.
+    begin_write: "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; START TRANSACTION",
     lock: " FOR UPDATE",
     // MariaDB does not know FOR SHARE.
     share_lock: " LOCK IN SHARE MODE",
     skip_locked: " FOR UPDATE SKIP LOCKED",
     by_key: " FORCE INDEX (PRIMARY)",
-    by_uid: " FORCE INDEX (uid)",
+    by_uid: " FORCE INDEX (messages_by_uid)",
     join_in_order: "STRAIGHT_JOIN",
     // MariaDB does not support an alias for the new row, hence VALUES().
-    or_add_to_count: " ON DUPLICATE KEY UPDATE n = n + VALUES(n), bytes = bytes + VALUES(bytes)",
-    or_add_to_last: " ON DUPLICATE KEY UPDATE last = last + VALUES(last)",
-    or_restart_purge: " ON DUPLICATE KEY UPDATE purged_through = 0, mark = VALUES(mark)",
+    or_update: |_, assignments| {
+        let assignments = assignments.replace("NEW(", "VALUES(");
+        format!(" ON DUPLICATE KEY UPDATE {assignments}")
+    },
     delete_some: |table, _, condition| format!("DELETE FROM {table} WHERE {condition} LIMIT ?"),
     classify: errors::classify,
     classify_commit: errors::classify_commit,
@@ -110,15 +115,16 @@ pub fn open_mysql(settings: &MysqlSettings) -> Result<SqlStore> {
             probe_for(callers.len(), options.clone(), primary.clone())
         })),
         statement_timeout: STATEMENT_TIMEOUT,
+        partitions: settings.partitions,
         identity,
     };
-    let connections = Connections::from(pool);
+    let connections = Connections::from(Pool::Mysql(pool));
     Ok(SqlStore::new(connections.clone(), connections, backend))
 }
 
-fn pool_options(primary: &Arc<Primary>, identity: &Identity) -> AnyPoolOptions {
+fn pool_options(primary: &Arc<Primary>, identity: &Identity) -> MySqlPoolOptions {
     let (for_old, for_new, identity) = (primary.clone(), primary.clone(), identity.clone());
-    AnyPoolOptions::new()
+    MySqlPoolOptions::new()
         .acquire_timeout(CONNECT_TIMEOUT)
         .idle_timeout(IDLE_TIMEOUT)
         .test_before_acquire(false)
@@ -136,7 +142,7 @@ fn pool_options(primary: &Arc<Primary>, identity: &Identity) -> AnyPoolOptions {
 }
 
 async fn may_reuse(
-    conn: &mut AnyConnection,
+    conn: &mut MySqlConnection,
     meta: PoolConnectionMetadata,
     primary: Arc<Primary>,
 ) -> sqlx::Result<bool> {
@@ -151,7 +157,7 @@ async fn may_reuse(
 }
 
 /// A busy pool opens no connections by itself. Ends when the store is dropped.
-async fn look_for_new_primary(options: Arc<AnyConnectOptions>, primary: Weak<Primary>) {
+async fn look_for_new_primary(options: Arc<MySqlConnectOptions>, primary: Weak<Primary>) {
     loop {
         tokio::time::sleep(PRIMARY_CHECK_INTERVAL).await;
         let Some(primary) = primary.upgrade() else {
@@ -166,7 +172,7 @@ async fn look_for_new_primary(options: Arc<AnyConnectOptions>, primary: Weak<Pri
 }
 
 /// Opens a connection outside of the pool and closes it. `Unavailable` if its server is read-only.
-async fn probe(options: &AnyConnectOptions, primary: &Primary) -> Result<()> {
+async fn probe(options: &MySqlConnectOptions, primary: &Primary) -> Result<()> {
     let connect = async {
         let mut conn = options.connect().await?;
         conn.execute(BEGIN_SESSION).await?;
@@ -181,7 +187,7 @@ async fn probe(options: &AnyConnectOptions, primary: &Primary) -> Result<()> {
 /// Probes once, and returns the same result for each caller.
 async fn probe_for(
     callers: usize,
-    options: Arc<AnyConnectOptions>,
+    options: Arc<MySqlConnectOptions>,
     primary: Arc<Primary>,
 ) -> Vec<Result<()>> {
     let probed = probe(&options, &primary).await;
@@ -198,42 +204,30 @@ async fn probe_for(
 /// name of the server are always verified, even if the address has a weaker `ssl-mode`. With
 /// `trust.plaintext` the `ssl-mode` in the address applies; its default is PREFERRED: TLS if the
 /// server offers it, without verification.
-fn options(settings: &MysqlSettings) -> Result<AnyConnectOptions> {
+fn options(settings: &MysqlSettings) -> Result<MySqlConnectOptions> {
     let MysqlSettings {
         endpoint, ca_file, ..
     } = settings;
-    sqlx::any::install_default_drivers();
     let invalid = |problem: &str| {
         let fix = "write mysql://user:password@host:port/database";
         Error::invalid("address", model::InvalidValue::new(problem, fix))
     };
-    let mut options = AnyConnectOptions::from_str(endpoint.url.expose_secret())
-        .map_err(|_| invalid("the address of the database is not a URL"))?;
-    let url = &mut options.database_url;
-    if !matches!(url.scheme(), "mysql" | "mariadb") {
+    let url = endpoint.url.expose_secret();
+    let options = MySqlConnectOptions::from_str(url).map_err(|_| {
+        invalid("the address of the database is not a URL, or one of its parameters is not valid")
+    })?;
+    if !url.starts_with("mysql:") && !url.starts_with("mariadb:") {
         return Err(invalid(
             "the address of the database does not start with mysql:// or mariadb://",
         ));
     }
-    let (tls, mut rest): (Vec<_>, Vec<_>) = url
-        .query_pairs()
-        .into_owned()
-        .partition(|(key, _)| matches!(&**key, "ssl-mode" | "sslmode" | "ssl-ca" | "sslca"));
-    let parameter = |names: [&str; 2]| {
-        let mut pairs = tls.iter();
-        pairs.find(|(key, _)| names.contains(&key.as_str()))
-    };
-    let mode = match (endpoint.trust.plaintext, parameter(["ssl-mode", "sslmode"])) {
-        (false, _) => "VERIFY_IDENTITY",
-        (true, Some((_, mode))) => mode,
-        (true, None) => "PREFERRED",
-    };
-    rest.push(("ssl-mode".to_owned(), mode.to_owned()));
-    let ca_file = match ca_file {
-        Some(file) => file.to_str().map(str::to_owned),
-        None => parameter(["ssl-ca", "sslca"]).map(|(_, file)| file.clone()),
-    };
-    rest.extend(ca_file.map(|file| ("ssl-ca".to_owned(), file)));
-    url.query_pairs_mut().clear().extend_pairs(rest);
-    Ok(options)
+    // `BEGIN_SESSION` sets the SQL mode. Vitess refuses the one of sqlx.
+    let mut options = options.pipes_as_concat(false).no_engine_substitution(false);
+    if !endpoint.trust.plaintext {
+        options = options.ssl_mode(MySqlSslMode::VerifyIdentity);
+    }
+    Ok(match ca_file {
+        Some(file) => options.ssl_ca(file),
+        None => options,
+    })
 }

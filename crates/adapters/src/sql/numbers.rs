@@ -116,6 +116,11 @@ impl Numbers for SqlNumbers {
         self.store.high(scope).await
     }
 
+    /// Every number that was reserved was also assigned.
+    async fn last_assigned_in(&self, scopes: &[Scope]) -> Result<Vec<Option<u64>>> {
+        Ok(vec![None; scopes.len()])
+    }
+
     /// Does nothing: numbers are not reserved in blocks, so there are none to return.
     async fn close(&self) -> Result<()> {
         Ok(())

@@ -4,14 +4,13 @@
 //! A pool reports the same timeout whether the server is down, slow, or all connections are in use.
 
 use super::Backend;
+use super::driver::{self, Connection};
 use super::limits::timed_out;
 use super::tx::Session;
 use admission::{Permit, Pool};
 use futures::future::BoxFuture;
 use model::PoolKind;
 use model::error::{Error, Result};
-use sqlx::pool::PoolConnection;
-use sqlx::{Any, AnyPool};
 use std::time::Duration;
 
 /// How long a caller waits for a connection to a server, including the login.
@@ -26,13 +25,13 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connections, and whose turn it is to use one.
 #[derive(Clone)]
 pub(super) struct Connections {
-    pub(super) pool: AnyPool,
+    pub(super) pool: driver::Pool,
     admission: Pool,
 }
 
-impl From<AnyPool> for Connections {
-    fn from(pool: AnyPool) -> Self {
-        let capacity = pool.options().get_max_connections() as usize;
+impl From<driver::Pool> for Connections {
+    fn from(pool: driver::Pool) -> Self {
+        let capacity = pool.max_connections() as usize;
         let admission = Pool::new(PoolKind::DatabaseConnections, capacity);
         Self { pool, admission }
     }
@@ -64,7 +63,7 @@ impl Backend {
 
     /// `Busy`: all connections stayed in use. `Unavailable`: the server refuses connections or does
     /// not answer.
-    pub(super) async fn acquire(&self, pool: &AnyPool) -> Result<PoolConnection<Any>> {
+    pub(super) async fn acquire(&self, pool: &driver::Pool) -> Result<Connection> {
         if self.probe.is_none() {
             return pool.acquire().await.map_err(|error| self.error(error));
         }

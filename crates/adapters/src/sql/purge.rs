@@ -1,96 +1,103 @@
-//! Purges the contents of deleted chats and applications: first clears the rows, and later deletes
-//! all rows of an application that was deleted a while ago. Also removes old keys that are not
-//! valid any more, and the results of conditions that were checked long ago.
+//! Purges the contents of deleted chats and applications: clears their rows. `removal.rs` later
+//! deletes those of an application.
 
-use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
+use super::decode::{ColumnReader, DELETED, LIVE};
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::statement::{any_of, placeholders, select_chunks};
 use super::writer::write_ledger;
-use super::{Tx, purge_cursors};
+use super::{SqlStore, Tx, purge_cursors};
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry};
 use model::{AppId, ChatKey, MessageKey, Millis, Number};
-use ports::{PurgeBatch, Purged};
+use ports::{PurgeBatch, PurgeStep, Purged};
 use std::collections::{BTreeMap, BTreeSet};
 
-const BY_APP: &str = "app_id = ?";
-const BY_COUNTED: &str = "kind IN (0, 1, 2, 3) AND app_id = ?";
-/// A scope starts with the application's id and a colon; ';' follows ':' in ASCII.
-const BY_SCOPE: &str = "scope >= ? AND scope < ?";
-
-/// Every table with rows that belong to an application, except `applications`: name, primary key,
-/// and the condition that selects these rows. `remove` empties them in this order, and finds the
-/// application by its rows in the last two.
-const TABLES_OF_AN_APPLICATION: [(&str, &str, &str); 16] = [
-    ("preconditions", "app_id, chat_number, rev", BY_APP),
-    ("messages", "app_id, chat_number, number", BY_APP),
-    ("purges", "app_id, chat_number", BY_APP),
-    ("members", "app_id, user, chat_number", BY_APP),
-    ("chat_keys", "uid", BY_APP),
-    ("counts", "kind, app_id, chat_number", BY_COUNTED),
-    ("count_ledger", "id", BY_COUNTED),
-    ("sequences", "scope", BY_SCOPE),
-    ("number_jumps", "scope, at", BY_SCOPE),
-    ("number_gaps", "scope, lo", BY_SCOPE),
-    ("gap_watermarks", "scope", BY_SCOPE),
-    ("changes", "app_id, last", BY_APP),
-    ("feeds", "app_id", BY_APP),
-    ("webhooks", "uid", BY_APP),
-    ("chats", "app_id, number", BY_APP),
-    ("api_keys", "key_id", BY_APP),
-];
-
-/// Selects live chats of deleted applications. The join order is fixed, because there are many live
-/// chats and this runs every second.
-pub(super) fn orphans_sql(join: &str) -> String {
-    format!(
-        "SELECT c.app_id, c.number FROM applications a {join} chats c \
-         ON c.app_id = a.app_id AND c.state = {LIVE} WHERE a.state = {DELETED} LIMIT ?"
-    )
+/// What one transaction purges: all of it is in the same partition.
+#[derive(Default)]
+struct Part {
+    /// Live chats of deleted applications.
+    orphans: BTreeSet<ChatKey>,
+    messages: BTreeMap<ChatKey, Vec<Number>>,
+    steps: Vec<PurgeStep>,
 }
 
-/// Purges the live chats of deleted applications, then the messages in `next`. The messages of the
-/// chats purged here follow in a later call, after `to_purge` has found them.
-pub(super) async fn purge(
-    tx: &mut Tx,
-    next: &PurgeBatch,
-    limit: u32,
-    now: Millis,
-) -> Result<Purged> {
-    let PurgeBatch { messages, steps } = next;
-    let mut chats: BTreeMap<ChatKey, Vec<Number>> = BTreeMap::new();
-    for message in messages {
-        chats.entry(message.chat).or_default().push(message.number);
+impl SqlStore {
+    /// Purges the live chats of deleted applications, then the messages in `next`. The messages of
+    /// the chats purged here follow in a later call, after `to_purge` has found them.
+    pub(super) async fn purge_batch(
+        &self,
+        next: &PurgeBatch,
+        limit: u32,
+        now: Millis,
+    ) -> Result<Purged> {
+        let partition = |chat: ChatKey| self.backend.partitions.of(chat.app);
+        let mut parts: BTreeMap<u32, Part> = BTreeMap::new();
+        let requested = u32::try_from(next.messages.len()).unwrap_or(limit);
+        for chat in self.orphans(limit.saturating_sub(requested)).await? {
+            parts
+                .entry(partition(chat))
+                .or_default()
+                .orphans
+                .insert(chat);
+        }
+        for &MessageKey { chat, number } in &next.messages {
+            let part = parts.entry(partition(chat)).or_default();
+            part.messages.entry(chat).or_default().push(number);
+        }
+        for step in &next.steps {
+            parts
+                .entry(partition(step.chat))
+                .or_default()
+                .steps
+                .push(*step);
+        }
+        let mut all = Purged::default();
+        for part in parts.into_values() {
+            let purged = self.write(async |tx| purge(tx, part, now).await).await?;
+            all.rows += purged.rows;
+            all.messages.extend(purged.messages);
+        }
+        Ok(all)
     }
-    let requested = u32::try_from(messages.len()).unwrap_or(limit);
+
+    /// The join order is fixed, because there are many live chats and this runs every second.
+    async fn orphans(&self, limit: u32) -> Result<Vec<ChatKey>> {
+        let sql = format!(
+            "SELECT c.app_id, c.number FROM applications a {} chats c \
+             ON c.app_id = a.app_id AND c.state = {LIVE} WHERE a.state = {DELETED} LIMIT ?",
+            self.backend.dialect.join_in_order
+        );
+        let rows = self.fetch_all(sql, limit).await?;
+        rows.iter()
+            .map(|row| ColumnReader::over(row).chat_key())
+            .collect()
+    }
+}
+
+async fn purge(tx: &mut Tx, part: Part, now: Millis) -> Result<Purged> {
     let mut purged = Purged {
-        rows: purge_chats(tx, limit.saturating_sub(requested), now).await?,
+        rows: purge_chats(tx, part.orphans, now).await?,
         messages: Vec::new(),
     };
-    for (chat, numbers) in chats {
+    for (chat, numbers) in part.messages {
         let messages = purge_messages(tx, chat, numbers, now).await?;
         purged.rows += u32::try_from(messages.len()).expect("at most `limit` were requested");
         purged.messages.extend(messages);
     }
-    purge_cursors::advance(tx, steps).await?;
+    purge_cursors::advance(tx, &part.steps).await?;
     Ok(purged)
 }
 
-async fn purge_chats(tx: &mut Tx, limit: u32, now: Millis) -> Result<u32> {
-    let found = tx
-        .fetch_all(orphans_sql(tx.dialect().join_in_order), limit)
-        .await?;
-    let orphans = found.iter().map(|row| ColumnReader::over(row).chat_key());
-    let orphans: BTreeSet<ChatKey> = orphans.collect::<Result<_>>()?;
+async fn purge_chats(tx: &mut Tx, orphans: BTreeSet<ChatKey>, now: Millis) -> Result<u32> {
     let mut rows = Vec::with_capacity(orphans.len());
     for chunk in select_chunks(orphans) {
-        // Locks only the rows found above, and checks them again: another process may have purged
-        // them in the meantime.
+        // Locks the rows and checks them again: another process may have purged them in the
+        // meantime.
         let sql = format!(
             "SELECT app_id, number, CASE WHEN uid IS NULL THEN 0 ELSE 1 END, \
              CAST(CASE WHEN uid IS NULL THEN 0 ELSE {} END AS SIGNED INTEGER) FROM chats{} \
              WHERE ({}) AND state = {LIVE}{}",
-            CHAT_TEXTS.bytes(),
+            CHAT_TEXTS.bytes(""),
             tx.dialect().by_key,
             any_of("app_id = ? AND number = ?", chunk.len()),
             tx.dialect().lock
@@ -139,7 +146,7 @@ async fn purge_messages(
         let sql = format!(
             "SELECT app_id, chat_number, number, 1, CAST({} AS SIGNED INTEGER) FROM messages \
              WHERE app_id = ? AND chat_number = ? AND number IN ({}) AND state = {LIVE} AND uid IS NOT NULL{}",
-            MESSAGE_TEXTS.bytes(),
+            MESSAGE_TEXTS.bytes(""),
             placeholders(numbers.len()),
             tx.dialect().lock
         );
@@ -168,60 +175,4 @@ async fn purge_messages(
         write_ledger(tx, &[entry]).await?;
     }
     Ok(keys)
-}
-
-/// Deletes up to `limit` rows of an application that was deleted before `before` and has no live
-/// rows left. The row in `applications` stays as a tombstone. Returns the number of deleted rows.
-///
-/// An application that never stored a chat and whose last key was removed by `remove_old` is not
-/// found. It can only leave the numbers of chats that were never stored.
-pub(super) async fn remove(tx: &mut Tx, limit: u32, before: Millis) -> Result<u32> {
-    let sql = format!(
-        "SELECT a.app_id FROM applications a WHERE a.state = {DELETED} AND a.updated_at < ? \
-         AND NOT EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id AND c.state = {LIVE}) \
-         AND NOT EXISTS (SELECT 1 FROM counts k WHERE k.kind = {KIND_MESSAGES} AND k.app_id = a.app_id) \
-         AND NOT EXISTS (SELECT 1 FROM purges p WHERE p.app_id = a.app_id) \
-         AND (EXISTS (SELECT 1 FROM api_keys k WHERE k.app_id = a.app_id) \
-         OR EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id)) LIMIT 1"
-    );
-    let Some(row) = tx.fetch_optional(sql, before).await? else {
-        return Ok(0);
-    };
-    let app: i64 = ColumnReader::over(&row).get()?;
-    let mut left = limit;
-    for (table, primary_key, condition) in TABLES_OF_AN_APPLICATION {
-        let sql = (tx.dialect().delete_some)(table, primary_key, condition);
-        let deleted = if condition == BY_SCOPE {
-            let (first, end) = (format!("{app}:"), format!("{app};"));
-            tx.run(sql, (first, end, left)).await?
-        } else {
-            tx.run(sql, (app, left)).await?
-        };
-        left -= u32::try_from(deleted).expect("at most `left` rows were to be deleted");
-        if left == 0 {
-            break;
-        }
-    }
-    Ok(limit - left)
-}
-
-/// Deletes up to `limit` rows: keys that were revoked or expired before `before`, and results of
-/// conditions that were checked before it. Each condition has its own statement, and thereby its
-/// index.
-pub(super) async fn remove_old(tx: &mut Tx, limit: u32, before: Millis) -> Result<u32> {
-    let mut left = limit;
-    for (table, primary_key, condition) in [
-        ("api_keys", "key_id", "revoked_at < ?"),
-        ("api_keys", "key_id", "expires_at < ?"),
-        (
-            "preconditions",
-            "app_id, chat_number, rev",
-            "checked_at < ?",
-        ),
-    ] {
-        let sql = (tx.dialect().delete_some)(table, primary_key, condition);
-        let deleted = tx.run(sql, (before, left)).await?;
-        left -= u32::try_from(deleted).expect("at most `left` rows were to be deleted");
-    }
-    Ok(limit - left)
 }

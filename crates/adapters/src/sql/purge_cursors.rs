@@ -5,6 +5,7 @@
 //! ledger row starts the purge again, and a purge does not end while its chat has a count.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE};
+use super::driver::Row;
 use super::keys::CHAT_KEY;
 use super::reader::exact_sum;
 use super::statement::{any_of, insert, insert_chunks, select_chunks};
@@ -12,7 +13,6 @@ use super::{SqlStore, Tx};
 use model::error::Result;
 use model::{ChatKey, MessageKey, clock};
 use ports::{PurgeBatch, PurgeStep};
-use sqlx::any::AnyRow;
 use std::collections::BTreeSet;
 
 /// How many chats share one transaction.
@@ -27,7 +27,11 @@ pub(super) async fn start(tx: &mut Tx, chats: &BTreeSet<ChatKey>) -> Result<()> 
     let rows: Vec<_> = chats.iter().map(with_mark).collect();
     for chunk in insert_chunks(&rows, |_| 32) {
         let columns = ["app_id", "chat_number", "purged_through", "mark"];
-        let sql = insert("purges", &columns, chunk.len()) + tx.dialect().or_restart_purge;
+        let or_restart = (tx.dialect().or_update)(
+            "app_id, chat_number",
+            "purged_through = 0, mark = NEW(mark)",
+        );
+        let sql = insert("purges", &columns, chunk.len()) + &or_restart;
         tx.run(sql, chunk).await?;
     }
     Ok(())
@@ -103,7 +107,7 @@ impl SqlStore {
     }
 
     /// Up to `limit` rows of `purges`, an equal number from each of the first applications.
-    async fn next_cursors(&self, limit: u32) -> Result<Vec<AnyRow>> {
+    async fn next_cursors(&self, limit: u32) -> Result<Vec<Row>> {
         let sql = "SELECT app_id, chat_number, purged_through, mark FROM purges WHERE app_id > ? \
                    ORDER BY app_id, chat_number LIMIT ?";
         let (mut of_applications, mut after) = (Vec::new(), i64::MIN);
@@ -119,14 +123,17 @@ impl SqlStore {
             of_applications.push(rows);
         }
         let each = limit as usize / of_applications.len().max(1);
-        let first_rows = |rows: Vec<AnyRow>| rows.into_iter().take(each);
+        let first_rows = |rows: Vec<Row>| rows.into_iter().take(each);
         Ok(of_applications.into_iter().flat_map(first_rows).collect())
     }
 
     /// Reads no messages if the count of the chat is 0.
     async fn live_messages(&self, chat: ChatKey, limit: usize) -> Result<Vec<MessageKey>> {
-        let sql = format!("SELECT {}", exact_sum("n", KIND_MESSAGES, "?", "?"));
-        let count = self.fetch_optional(sql, (chat, chat)).await?;
+        let sql = format!(
+            "SELECT {} FROM chats c WHERE {CHAT_KEY}",
+            exact_sum("n", KIND_MESSAGES, "c.app_id", "c.number")
+        );
+        let count = self.fetch_optional(sql, chat).await?;
         if count.map_or(Ok(0), |row| ColumnReader::over(&row).get::<i64>())? == 0 {
             return Ok(Vec::new());
         }

@@ -2,11 +2,11 @@
 //! too.
 
 use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
-use super::keys::{MESSAGE_KEY, PRECONDITION_KEY};
+use super::keys::{MESSAGE_KEY, PRECONDITION_KEY, SCOPE_KEY};
 use super::list::{ListQuery, page, skip_damaged};
 use super::pool::Connections;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
-use super::statement::{any_of, placeholders, select_chunks};
+use super::statement::{any_of, by_uids, select_chunks};
 use super::window::page_of_messages;
 use super::{Backend, SqlStore};
 use async_trait::async_trait;
@@ -154,9 +154,8 @@ impl Reader for SqlStore {
     }
 
     async fn message_by_uid(&self, tenant: TenantId, uid: Uid) -> Result<Option<StoredRequest>> {
-        let found = self.stored_requests.submit(uid, 0).await;
-        let found = found.ok_or_else(|| Error::internal("the look-up of a uid has panicked"))??;
-        Ok(found.and_then(|(app, request)| (app == tenant.app()).then_some(request)))
+        let found = self.stored_requests.submit((tenant.app(), uid), 0).await;
+        found.ok_or_else(|| Error::internal("the look-up of a uid has panicked"))?
     }
 
     async fn chat_by_uid(&self, tenant: TenantId, uid: Uid) -> Result<Option<StoredRequest>> {
@@ -193,7 +192,9 @@ impl Reader for SqlStore {
             Some(State::Deleted) => return Ok(Lookup::Deleted),
             None => return self.chat_without_row(chat).await,
         }
-        let sql = "SELECT lo, hi, cause, noted_at FROM number_gaps WHERE scope = ? AND hi > ? ORDER BY lo LIMIT ?";
+        let sql = format!(
+            "SELECT lo, hi, cause, noted_at FROM number_gaps WHERE {SCOPE_KEY} AND hi > ? ORDER BY lo LIMIT ?"
+        );
         let scope = Scope::Messages(chat);
         let rows = self
             .fetch_all(sql, (scope, after, i64::from(limit) + 1))
@@ -217,18 +218,17 @@ const UID_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) async fn stored_requests(
     backend: Backend,
     pool: Connections,
-    uids: Vec<Uid>,
-) -> Vec<Result<Option<(AppId, StoredRequest)>>> {
+    uids: Vec<(AppId, Uid)>,
+) -> Vec<Result<Option<StoredRequest>>> {
     let read = async || {
         let mut session = backend.session(&pool).await?;
         let mut rows = Vec::new();
-        for chunk in select_chunks(uids.iter().copied()) {
+        for (condition, values) in by_uids(uids.iter().copied()) {
             let sql = format!(
-                "SELECT uid, app_id, chat_number, number, fingerprint FROM messages{} WHERE uid IN ({})",
+                "SELECT uid, app_id, chat_number, number, fingerprint FROM messages{} WHERE {condition}",
                 backend.dialect.by_uid,
-                placeholders(chunk.len())
             );
-            rows.extend(session.fetch_all(sql, &chunk).await?);
+            rows.extend(session.fetch_all(sql, values).await?);
         }
         Ok::<_, Error>(rows)
     };
@@ -243,12 +243,9 @@ pub(super) async fn stored_requests(
     let mut found = HashMap::new();
     for row in &rows {
         let mut row = ColumnReader::over(row);
-        if let Ok(Some(uid)) = row.uid() {
+        if let (Ok(Some(uid)), Ok(app)) = (row.uid(), row.app()) {
             // Only the request with this uid fails if the rest of the row is damaged.
-            let request = row
-                .app()
-                .and_then(|app| Ok((app, stored_request(&mut row)?)));
-            found.insert(uid, request.ok());
+            found.insert((app, uid), stored_request(&mut row).ok());
         }
     }
     let result = |uid| match found.get(uid) {
@@ -336,7 +333,9 @@ impl SqlStore {
     }
 
     async fn gap_or_absent<T>(&self, scope: Scope, number: Number) -> Result<Lookup<T>> {
-        let sql = "SELECT hi, cause FROM number_gaps WHERE scope = ? AND lo <= ? ORDER BY lo DESC LIMIT 1";
+        let sql = format!(
+            "SELECT hi, cause FROM number_gaps WHERE {SCOPE_KEY} AND lo <= ? ORDER BY lo DESC LIMIT 1"
+        );
         let row = self.fetch_optional(sql, (scope, number)).await?;
         if let Some(row) = row {
             let mut row = ColumnReader::over(&row);

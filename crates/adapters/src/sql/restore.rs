@@ -1,15 +1,17 @@
 //! Continues every sequence far higher after the database went back, because not all numbers that
 //! were taken since are known. Webhooks start again.
 //!
-//! This is one row in `restores`, however many chats there are. Each sequence jumps when it is
-//! next used (`sequences.rs`).
+//! This is one row in `restores` for each possible partition, however many chats there are. Each
+//! sequence jumps when it is next used (`sequences.rs`).
 
-use super::Tx;
 use super::decode::{ColumnReader, damaged};
+use super::driver::Row;
 use super::statement::insert;
+use super::tx::{Session, Tx};
 use model::error::Result;
-use model::{Millis, Scope};
+use model::{AppId, Millis, Partitions, Scope};
 
+const SELECT: &str = "SELECT COALESCE(MAX(raised), 0), COALESCE(MAX(restored_at), 0) FROM restores";
 /// When the last change before the backup was made; NULL in an empty database.
 const LAST_CHANGE: &str = "SELECT MAX(at) FROM (SELECT MAX(updated_at) AS at FROM applications \
      UNION ALL SELECT MAX(updated_at) FROM chats UNION ALL SELECT MAX(updated_at) FROM messages) newest";
@@ -25,13 +27,21 @@ const JUMP_PER_SECOND: u64 = 1_000;
 pub(super) struct Restores {
     /// By how much they raise every sequence.
     pub(super) raised: u64,
-    last_at: Millis,
+    pub(super) last_at: Millis,
 }
 
 impl Restores {
-    pub(super) async fn read(tx: &mut Tx) -> Result<Self> {
-        let sql = "SELECT COALESCE(MAX(raised), 0), COALESCE(MAX(restored_at), 0) FROM restores";
-        let row = tx.fetch_optional(sql, ()).await?;
+    /// Those that the shard of this application knows.
+    pub(super) async fn read(tx: &mut Tx, app: AppId) -> Result<Self> {
+        let sql = format!("{SELECT} WHERE partition_id = ?");
+        Self::decode(tx.fetch_optional(sql, Partitions::MAX.of(app)).await?)
+    }
+
+    pub(super) async fn of_all_shards(session: &mut Session) -> Result<Self> {
+        Self::decode(session.fetch_optional(SELECT, ()).await?)
+    }
+
+    fn decode(row: Option<Row>) -> Result<Self> {
         let row = row.ok_or_else(|| damaged("a MAX without a row"))?;
         let mut row = ColumnReader::over(&row);
         Ok(Self {
@@ -67,7 +77,7 @@ impl Restores {
                 return Ok(0);
             }
         }
-        let sql = "SELECT id FROM journal_cursor WHERE is_replaying = 1";
+        let sql = "SELECT partition_id FROM journal_cursor WHERE is_replaying = 1";
         let replaying = tx.fetch_optional(sql, ()).await?;
         Ok(replaying.map_or(0, |_| self.raised))
     }
@@ -78,9 +88,11 @@ impl Restores {
 pub(super) async fn record_restore(tx: &mut Tx, since: Millis, now: Millis) -> Result<u64> {
     let age_ms = u64::try_from(now.get() - since.get()).unwrap_or(0);
     let by = MIN_JUMP + JUMP_PER_SECOND * (age_ms / 1_000 + 1);
-    let raised = Restores::read(tx).await?.raised + by;
-    let sql = insert("restores", &["raised", "restored_at"], 1);
-    tx.run(sql, (raised, now)).await?;
+    let raised = Restores::of_all_shards(tx.session()).await?.raised + by;
+    let rows: Vec<_> = Partitions::MAX.all().map(|id| (id, raised, now)).collect();
+    let columns = ["partition_id", "raised", "restored_at"];
+    tx.run(insert("restores", &columns, rows.len()), rows)
+        .await?;
     // Receivers may know changes that are lost now, and would ignore new ones at the same
     // positions. No log contains the raised position, so each receiver gets a `reset`.
     let sql = "UPDATE webhooks SET last = last + ?, lease = lease + 1";
@@ -104,8 +116,9 @@ pub(super) async fn raise_every_sequence(tx: &mut Tx, now: Millis) -> Result<Rai
         None => None,
     };
     let by = record_restore(tx, last_change.unwrap_or(now), now).await?;
-    let raised = Restores::read(tx).await?.raised;
-    let sql = "INSERT INTO number_jumps (scope, at) SELECT scope, hi + ? - raised FROM sequences";
+    let raised = Restores::of_all_shards(tx.session()).await?.raised;
+    let sql = "INSERT INTO number_jumps (app_id, kind, chat_number, at) \
+               SELECT app_id, kind, chat_number, hi + ? - raised FROM sequences";
     tx.run(sql, raised).await?;
     let sql = "UPDATE sequences SET hi = hi + ? - raised, raised = ?";
     let scopes = tx.run(sql, (raised, raised)).await?;

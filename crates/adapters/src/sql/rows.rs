@@ -4,9 +4,9 @@
 
 #![deny(unused_variables)]
 
-use super::SqlQuery;
 use super::bind::Bind;
 use super::decode::ColumnReader;
+use super::driver::Parameters;
 use model::error::Result;
 use model::rows::{ChatRow, MessageRow};
 use model::{Author, Content, FixedFields, Name};
@@ -56,9 +56,9 @@ const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
 pub(super) struct TextColumns(&'static [&'static [&'static str]]);
 
 impl TextColumns {
-    /// An SQL expression for the `text_bytes` of a row.
-    pub(super) fn bytes(&self) -> String {
-        let length = |column: &&str| format!("COALESCE(OCTET_LENGTH({column}), 0)");
+    /// An SQL expression for the `text_bytes` of a row. `prefix` precedes each column.
+    pub(super) fn bytes(&self, prefix: &str) -> String {
+        let length = |column: &&str| format!("COALESCE(OCTET_LENGTH({prefix}{column}), 0)");
         let lengths: Vec<String> = self.0.concat().iter().map(length).collect();
         lengths.join(" + ")
     }
@@ -70,7 +70,7 @@ impl TextColumns {
 }
 
 impl Bind for ChatRow {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
         let Self {
             key,
             uid,
@@ -98,12 +98,12 @@ impl Bind for ChatRow {
             created_at,
             updated_at,
         ];
-        values.bind_to(query)
+        values.bind_to(parameters)
     }
 }
 
 impl Bind for MessageRow {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
         let Self {
             key,
             alias_of,
@@ -141,7 +141,7 @@ impl Bind for MessageRow {
             stored_at,
             updated_at,
         ];
-        values.bind_to(query)
+        values.bind_to(parameters)
     }
 }
 

@@ -1,13 +1,14 @@
 //! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound
 //! to.
 
-use super::decode::{ColumnReader, damaged, stored_request};
+use super::decode::{ColumnReader, damaged, scope_columns, stored_request};
+use super::keys::SCOPE_KEY;
 use super::restore::Restores;
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::{Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
+use model::{AppId, Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
 use ports::{Block, BlockRequest, Sequences, StoredRequest, UnusedNumbers};
 use std::collections::BTreeMap;
 
@@ -18,7 +19,8 @@ impl Sequences for SqlStore {
         let reserve = async |tx: &mut Tx| {
             let blocks = reserve_all(tx, requests).await?;
             if let Some(commit) = commit {
-                tx.record_commit(commit).await?;
+                let apps = requests.iter().map(|request| request.scope.app());
+                tx.record_commit(commit, apps).await?;
             }
             Ok(blocks)
         };
@@ -34,7 +36,7 @@ impl Sequences for SqlStore {
     }
 
     async fn high(&self, scope: Scope) -> Result<u64> {
-        let sql = "SELECT hi FROM sequences WHERE scope = ?";
+        let sql = format!("SELECT hi FROM sequences WHERE {SCOPE_KEY}");
         let row = self.fetch_optional(sql, scope).await?;
         row.map_or(Ok(0), |row| ColumnReader::over(&row).count())
     }
@@ -59,11 +61,17 @@ impl Sequences for SqlStore {
 /// are returned in the order of `requests`.
 async fn reserve_all(tx: &mut Tx, requests: &[BlockRequest]) -> Result<Vec<Block>> {
     let mut in_order: Vec<usize> = (0..requests.len()).collect();
-    in_order.sort_by_key(|index| requests[*index].scope.key());
+    in_order.sort_by_key(|index| scope_columns(requests[*index].scope));
     let mut blocks = vec![Block { lo: 0, hi: 0 }; requests.len()];
-    let restores = Restores::read(tx).await?;
+    let mut previous: Option<(AppId, Restores)> = None;
     for index in in_order {
         let request = &requests[index];
+        let app = request.scope.app();
+        let restores = match previous {
+            Some((same, restores)) if same == app => restores,
+            _ => Restores::read(tx, app).await?,
+        };
+        previous = Some((app, restores));
         let block =
             raise_sequence(tx, restores, request.scope, request.at_least, request.size).await?;
         if block.lo != 0 && request.expected_lo != Some(block.lo) {
@@ -88,7 +96,7 @@ pub(super) async fn restore(tx: &mut Tx, ends: &BTreeMap<Scope, u64>) -> Result<
 
 /// Takes the next number of a scope without reserving a block.
 pub(super) async fn next_number(tx: &mut Tx, scope: Scope) -> Result<Number> {
-    let restores = Restores::read(tx).await?;
+    let restores = Restores::read(tx, scope.app()).await?;
     let block = raise_sequence(tx, restores, scope, 0, 1).await?;
     Number::new(block.hi).ok_or_else(|| damaged("a sequence beyond 2^53-1"))
 }
@@ -103,7 +111,7 @@ async fn raise_sequence(
     size: u32,
 ) -> Result<Block> {
     let sql = format!(
-        "SELECT hi, raised FROM sequences WHERE scope = ?{}",
+        "SELECT hi, raised FROM sequences WHERE {SCOPE_KEY}{}",
         tx.dialect().lock
     );
     let row = tx.fetch_optional(sql, scope).await?;
@@ -126,8 +134,12 @@ async fn raise_sequence(
         ));
     }
     let sql = match row {
-        Some(_) => "UPDATE sequences SET hi = ?, raised = ? WHERE scope = ?".to_owned(),
-        None => insert("sequences", &["hi", "raised", "scope"], 1),
+        Some(_) => format!("UPDATE sequences SET hi = ?, raised = ? WHERE {SCOPE_KEY}"),
+        None => insert(
+            "sequences",
+            &["hi", "raised", "app_id", "kind", "chat_number"],
+            1,
+        ),
     };
     tx.run(sql, (hi, raised, scope)).await?;
     if lo > end {
@@ -139,10 +151,13 @@ async fn raise_sequence(
 async fn mark_jump(tx: &mut Tx, scope: Scope, at: u64) -> Result<()> {
     // This transaction has locked the sequence of the scope, so no other one can mark the same
     // jump.
-    let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at = ?";
+    let sql = format!("SELECT at FROM number_jumps WHERE {SCOPE_KEY} AND at = ?");
     if tx.fetch_optional(sql, (scope, at)).await?.is_none() {
-        tx.run(insert("number_jumps", &["scope", "at"], 1), (scope, at))
-            .await?;
+        tx.run(
+            insert("number_jumps", &["app_id", "kind", "chat_number", "at"], 1),
+            (scope, at),
+        )
+        .await?;
     }
     Ok(())
 }
@@ -154,7 +169,7 @@ async fn give_back_all(tx: &mut Tx, unused: &[UnusedNumbers]) -> Result<()> {
         block_end,
     } in unused
     {
-        let sql = "UPDATE sequences SET hi = ? WHERE scope = ? AND hi = ?";
+        let sql = format!("UPDATE sequences SET hi = ? WHERE {SCOPE_KEY} AND hi = ?");
         tx.run(sql, (last, scope, block_end)).await?;
     }
     Ok(())

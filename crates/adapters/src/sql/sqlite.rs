@@ -6,18 +6,17 @@
 
 mod dialect;
 
+use super::driver::Pool;
 use super::restore::{RaisedSequences, raise_every_sequence};
 use super::{Backend, SqlStore};
 use crate::identity::Identity;
 use dialect::SQLITE;
-use model::clock;
 use model::error::{Error, Result};
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use sqlx::any::{AnyConnectOptions, AnyPoolOptions};
+use model::{Partitions, clock};
 use sqlx::migrate::{MigrateError, Migrator};
-use sqlx::{AnyConnection, AnyPool, Connection, Executor};
+use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
+use sqlx::{Connection, Executor, SqliteConnection, SqlitePool};
 use std::path::Path;
-use std::str::FromStr;
 use std::time::Duration;
 
 static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/sqlite");
@@ -26,31 +25,35 @@ static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/sqlite");
 const READERS: u32 = 6;
 
 /// The `user_version` of a backup from which no program has started yet.
-const BACKUP_VERSION: i64 = 1;
+pub(super) const BACKUP_VERSION: i64 = 1;
 
 /// Opens the database, creates it if it is missing, and updates its tables. Only one process may
 /// have it open for writing; the caller holds a lock that ensures this.
 ///
 /// `max_pages` limits the size of the file, for tests of a full disk.
 pub async fn open_sqlite(file: &Path, max_pages: Option<u32>) -> Result<SqlStore> {
-    sqlx::any::install_default_drivers();
-    let writes = pool(file, "rwc", 1, max_pages).await?;
+    let writes = pool(file, 1, max_pages).await?;
     migrate(&writes).await?;
-    let reads = pool(file, "rw", READERS, None).await?;
+    let reads = pool(file, READERS, None).await?;
     let backend = Backend {
         dialect: &SQLITE,
         address: None,
         probe: None,
         failovers: None,
         statement_timeout: Duration::MAX,
+        partitions: Partitions::ONE,
         identity: Identity::default(),
     };
-    let store = SqlStore::new(reads.into(), writes.into(), backend);
+    let store = SqlStore::new(
+        Pool::Sqlite(reads).into(),
+        Pool::Sqlite(writes).into(),
+        backend,
+    );
     store.raise_sequences_after_restore().await?;
     Ok(store)
 }
 
-async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Result<AnyPool> {
+async fn pool(file: &Path, size: u32, max_pages: Option<u32>) -> Result<SqlitePool> {
     // All writes wait for a checkpoint. One of 4,000 pages took 55 ms; with 1,000, accepting was
     // about 5 % slower.
     let mut pragmas =
@@ -61,20 +64,20 @@ async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Res
     if let Some(pages) = max_pages {
         pragmas.push_str(&format!("PRAGMA max_page_count = {pages};"));
     }
-    let options = options(file, mode)?;
+    let options = options(file).create_if_missing(true);
     let cannot_open = |error: sqlx::Error| {
         let problem = format!("cannot open {}: {error}", file.display());
         Error::unavailable("database", problem)
     };
     // The pool retries until it times out, and then does not report the cause. This first
     // connection does.
-    let mut first = AnyConnection::connect_with(&options)
+    let mut first = SqliteConnection::connect_with(&options)
         .await
         .map_err(cannot_open)?;
     let statements = sqlx::raw_sql(sqlx::AssertSqlSafe(pragmas.clone()));
     first.execute(statements).await.map_err(cannot_open)?;
     first.close().await.map_err(cannot_open)?;
-    AnyPoolOptions::new()
+    SqlitePoolOptions::new()
         .max_connections(size)
         .acquire_timeout(Duration::from_secs(5))
         .idle_timeout(None)
@@ -89,13 +92,11 @@ async fn pool(file: &Path, mode: &str, size: u32, max_pages: Option<u32>) -> Res
         .map_err(cannot_open)
 }
 
-fn options(file: &Path, mode: &str) -> Result<AnyConnectOptions> {
-    const SPECIAL_IN_URL: &AsciiSet = &CONTROLS.add(b'%').add(b'?').add(b'#').add(b' ');
-    let path = utf8_percent_encode(&file.to_string_lossy(), SPECIAL_IN_URL).to_string();
-    AnyConnectOptions::from_str(&format!("sqlite://{path}?mode={mode}")).map_err(Error::internal)
+pub(super) fn options(file: &Path) -> SqliteConnectOptions {
+    SqliteConnectOptions::new().filename(file)
 }
 
-async fn migrate(pool: &AnyPool) -> Result<()> {
+async fn migrate(pool: &SqlitePool) -> Result<()> {
     MIGRATIONS.run(pool).await.map_err(|error| match error {
         MigrateError::VersionMissing(version) | MigrateError::VersionTooNew(version, _) => {
             Error::unavailable(
@@ -133,17 +134,9 @@ impl SqlStore {
 
     /// Limits the size of the file to `pages`, for tests of a full disk.
     pub async fn set_max_pages(&self, pages: u32) -> Result<()> {
-        let mut conn = self
-            .writes
-            .pool
-            .acquire()
-            .await
-            .map_err(|error| self.backend.error(error))?;
+        let mut session = self.backend.session(&self.writes).await?;
         let sql = format!("PRAGMA max_page_count = {pages}");
-        conn.execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql)))
-            .await
-            .map_err(|error| self.backend.error(error))?;
-        Ok(())
+        session.fetch_all(sql, ()).await.map(drop)
     }
 }
 
@@ -165,13 +158,12 @@ async fn raise_sequences_of_backup(tx: &mut super::Tx) -> Result<Option<RaisedSe
 /// write. The copy is marked, so that a program that starts from it gives no number twice. Does not
 /// overwrite an existing file.
 pub async fn backup(file: &Path, target: &Path) -> Result<()> {
-    sqlx::any::install_default_drivers();
     if target.exists() {
         let problem = format!("{} exists already; name another file", target.display());
         return Err(Error::unavailable("backup", problem));
     }
     let unavailable = |error: sqlx::Error| Error::unavailable("backup", error);
-    let mut conn = AnyConnection::connect_with(&options(file, "rw")?)
+    let mut conn = SqliteConnection::connect_with(&options(file))
         .await
         .map_err(unavailable)?;
     conn.execute("PRAGMA busy_timeout = 5000")
@@ -200,7 +192,7 @@ pub async fn backup(file: &Path, target: &Path) -> Result<()> {
 /// Marks the copy as a backup, syncs it and renames it to `target`.
 async fn finish(partial: &Path, target: &Path) -> Result<()> {
     let unavailable = |error: sqlx::Error| Error::unavailable("backup", error);
-    let mut copy = AnyConnection::connect_with(&options(partial, "rw")?)
+    let mut copy = SqliteConnection::connect_with(&options(partial))
         .await
         .map_err(unavailable)?;
     let mark = format!("PRAGMA user_version = {BACKUP_VERSION}");

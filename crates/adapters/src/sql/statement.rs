@@ -2,6 +2,10 @@
 //! or 256 rows, and at most 12 KB of bound values (larger statements wait for an acknowledgement on
 //! every TLS record).
 
+use super::bind::Bind;
+use super::driver::Parameters;
+use model::{AppId, Uid};
+
 /// The numbers of rows that a statement may have, largest first. 32 messages of a hundred
 /// characters fit into `MAX_BYTES`, or 256 keys.
 const SIZES: [usize; 6] = [256, 64, 32, 16, 4, 1];
@@ -70,6 +74,24 @@ pub(super) fn insert(table: &str, columns: &[&str], rows: usize) -> String {
 /// SQLite starts from the other table and reads every row of the first.
 pub(super) fn any_of(condition: &str, times: usize) -> String {
     vec![format!("({condition})"); times].join(" OR ")
+}
+
+/// Conditions that select the messages with these uids, each with its values.
+pub(super) fn by_uids(uids: impl IntoIterator<Item = (AppId, Uid)>) -> Vec<(String, Parameters)> {
+    let condition = |chunk: Vec<(AppId, Uid)>| {
+        let (app, _) = chunk[0];
+        if chunk.iter().any(|(other, _)| *other != app) {
+            return (
+                any_of("app_id = ? AND uid = ?", chunk.len()),
+                chunk.parameters(),
+            );
+        }
+        // The database parses and plans this faster.
+        let uids: Vec<Uid> = chunk.into_iter().map(|(_, uid)| uid).collect();
+        let condition = format!("app_id = ? AND uid IN ({})", placeholders(uids.len()));
+        (condition, (app, uids).parameters())
+    };
+    select_chunks(uids).into_iter().map(condition).collect()
 }
 
 /// `?, ?, ..`

@@ -7,20 +7,20 @@
 
 use super::Backend;
 use super::bind::Bind;
+use super::driver::{Connection, Row};
 use super::limits::{Limits, with_timeout};
+use super::statement::insert;
 use admission::Permit;
-use model::Uid;
 use model::error::Result;
-use sqlx::any::AnyRow;
-use sqlx::pool::PoolConnection;
-use sqlx::{Any, AssertSqlSafe, Executor};
+use model::{AppId, Partitions, Uid};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a rollback may take before the connection is closed instead.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Session {
-    conn: PoolConnection<Any>,
+    conn: Connection,
     backend: Backend,
     limits: Limits,
     /// No statement or transaction is in progress.
@@ -29,7 +29,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(conn: PoolConnection<Any>, permit: Permit, backend: Backend) -> Self {
+    pub(super) fn new(conn: Connection, permit: Permit, backend: Backend) -> Self {
         Self {
             conn,
             limits: Limits::new(&backend),
@@ -43,10 +43,10 @@ impl Session {
         &mut self,
         sql: impl Into<String>,
         values: impl Bind,
-    ) -> Result<Vec<AnyRow>> {
-        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
+    ) -> Result<Vec<Row>> {
+        let (sql, parameters) = (sql.into(), values.parameters());
         let was_idle = self.start();
-        let fetched = self.limits.run(query.fetch_all(&mut *self.conn)).await;
+        let fetched = self.limits.run(self.conn.fetch_all(sql, parameters)).await;
         self.end(was_idle, fetched)
     }
 
@@ -54,18 +54,21 @@ impl Session {
         &mut self,
         sql: impl Into<String>,
         values: impl Bind,
-    ) -> Result<Option<AnyRow>> {
-        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
+    ) -> Result<Option<Row>> {
+        let (sql, parameters) = (sql.into(), values.parameters());
         let was_idle = self.start();
-        let fetched = self.limits.run(query.fetch_optional(&mut *self.conn)).await;
+        let fetched = self
+            .limits
+            .run(self.conn.fetch_optional(sql, parameters))
+            .await;
         self.end(was_idle, fetched)
     }
 
     async fn run(&mut self, sql: impl Into<String>, values: impl Bind) -> Result<u64> {
-        let query = values.bind_to(sqlx::query(AssertSqlSafe(sql.into())));
+        let (sql, parameters) = (sql.into(), values.parameters());
         let was_idle = self.start();
-        let done = self.limits.run(query.execute(&mut *self.conn)).await;
-        self.end(was_idle, done).map(|done| done.rows_affected())
+        let done = self.limits.run(self.conn.run(sql, parameters)).await;
+        self.end(was_idle, done)
     }
 
     fn start(&mut self) -> bool {
@@ -98,7 +101,7 @@ pub(super) struct Tx {
 impl Tx {
     pub(super) async fn begin(mut session: Session, statement: &'static str) -> Result<Self> {
         session.start();
-        let begun = session.limits.run(session.conn.execute(statement)).await;
+        let begun = session.limits.run(session.conn.run_text(statement)).await;
         session.end(false, begun)?;
         Ok(Self { session })
     }
@@ -119,7 +122,7 @@ impl Tx {
         &mut self,
         sql: impl Into<String>,
         values: impl Bind,
-    ) -> Result<Vec<AnyRow>> {
+    ) -> Result<Vec<Row>> {
         self.session.fetch_all(sql, values).await
     }
 
@@ -127,22 +130,47 @@ impl Tx {
         &mut self,
         sql: impl Into<String>,
         values: impl Bind,
-    ) -> Result<Option<AnyRow>> {
+    ) -> Result<Option<Row>> {
         self.session.fetch_optional(sql, values).await
     }
 
-    /// Stores the id by which the journal knows this transaction.
-    pub(super) async fn record_commit(&mut self, commit: Uid) -> Result<()> {
-        let sql = "INSERT INTO commits (id) VALUES (?)";
-        self.run(sql, commit).await.map(drop)
+    pub(super) fn partitions(&self) -> Partitions {
+        self.session.backend.partitions
+    }
+
+    /// Stores the id by which the journal knows this transaction, which concerns these
+    /// applications.
+    pub(super) async fn record_commit(
+        &mut self,
+        commit: Uid,
+        apps: impl IntoIterator<Item = AppId>,
+    ) -> Result<()> {
+        let partitions = apps.into_iter().map(|app| self.partitions().of(app));
+        let mut partitions: BTreeSet<u32> = partitions.collect();
+        if partitions.is_empty() {
+            partitions.insert(0);
+        }
+        self.record_commit_in(commit, partitions).await
+    }
+
+    /// Once for each partition, because each shard can lose its part of a transaction.
+    pub(super) async fn record_commit_in(
+        &mut self,
+        commit: Uid,
+        partitions: BTreeSet<u32>,
+    ) -> Result<()> {
+        let copies = partitions.len() as u64;
+        let rows: Vec<_> = partitions.iter().map(|id| (commit, *id, copies)).collect();
+        let sql = insert("commits", &["id", "partition_id", "copies"], rows.len());
+        self.run(sql, rows).await.map(drop)
     }
 
     /// After an error the transaction must not be used any more.
     pub(super) async fn commit(&mut self) -> Result<()> {
         let Session { conn, limits, .. } = &mut self.session;
-        let committed = limits.run(conn.execute("COMMIT")).await;
+        let committed = limits.run(conn.run_text("COMMIT")).await;
         match committed {
-            Ok(_) => {
+            Ok(()) => {
                 self.session.idle = true;
                 Ok(())
             }
@@ -161,7 +189,7 @@ impl Tx {
     /// ROLLBACK fails, and the connection is closed.
     pub(super) async fn rollback(&mut self) {
         let Session { conn, limits, .. } = &mut self.session;
-        let done = with_timeout(ROLLBACK_TIMEOUT, limits.run(conn.execute("ROLLBACK"))).await;
+        let done = with_timeout(ROLLBACK_TIMEOUT, limits.run(conn.run_text("ROLLBACK"))).await;
         self.session.idle = done.is_ok();
     }
 }

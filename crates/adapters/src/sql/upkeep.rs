@@ -1,26 +1,27 @@
-//! `Upkeep`: this file audits and repairs counts, and reads the ledger of gaps. `fold.rs`,
-//! `purge.rs`, `gaps.rs` and `changes.rs` write the rest.
+//! `Upkeep`: this file audits and repairs counts, and leaves the rest to `fold.rs`,
+//! `purge.rs`, `removal.rs`, `changes.rs`, `watermarks.rs` and `gaps.rs`.
 
 use super::changes::remove_changes;
 use super::decode::{ColumnReader, LIVE, counted_columns, damaged};
-use super::fold::{add_to_counts, fold, remove_zeros};
-use super::gaps::{NumberRange, explain_all, mark_all_seen, present_sql, trim_one};
+use super::driver::Row;
+use super::fold::{add_to_counts, remove_zeros};
+use super::gaps::{NumberRange, explain_all, present_sql};
+use super::keys::SCOPE_KEY;
 use super::list::keys_only;
-use super::purge::{orphans_sql, purge, remove, remove_old};
 use super::reader::exact_sum;
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
+use super::watermarks::set_marks;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey};
 use model::{AppId, Millis, Scope};
 use ports::{Audit, Drift, Explanation, PurgeBatch, Purged, Upkeep, Watermark};
-use sqlx::any::AnyRow;
 
 #[async_trait]
 impl Upkeep for SqlStore {
     async fn fold(&self, limit: u32) -> Result<u32> {
-        self.write(async |tx| fold(tx, limit).await).await
+        self.fold_ledger(limit).await
     }
 
     async fn to_purge(&self, limit: u32) -> Result<PurgeBatch> {
@@ -28,24 +29,15 @@ impl Upkeep for SqlStore {
     }
 
     async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged> {
-        // Usually there is nothing to purge. This is checked outside a write transaction, so that
-        // writers are not blocked.
-        let join = self.backend.dialect.join_in_order;
-        let orphans = self.fetch_all(orphans_sql(join), 1_i64).await?;
-        if orphans.is_empty() && next.steps.is_empty() {
-            return Ok(Purged::default());
-        }
-        self.write(async |tx| purge(tx, next, limit, now).await)
-            .await
+        self.purge_batch(next, limit, now).await
     }
 
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32> {
-        self.write(async |tx| remove(tx, limit, before).await).await
+        self.remove_applications(limit, before).await
     }
 
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32> {
-        self.write(async |tx| remove_old(tx, limit, before).await)
-            .await
+        self.remove_old_rows(limit, before).await
     }
 
     async fn remove_changes(&self, limit: u32, before: Millis) -> Result<u32> {
@@ -62,7 +54,7 @@ impl Upkeep for SqlStore {
         let mut audit = Audit::default();
         for counted in self.counted_after(after, limit).await? {
             let row = self
-                .fetch_optional(rows_and_count_sql(counted), &everywhere(counted)[..])
+                .fetch_optional(rows_and_count_sql(counted), rows_and_count_values(counted))
                 .await?;
             audit.checked += 1;
             audit.next = Some(counted);
@@ -76,33 +68,36 @@ impl Upkeep for SqlStore {
     }
 
     async fn unexplained(&self, after: Option<Scope>, limit: u32) -> Result<Vec<Watermark>> {
-        // Revisions have no gap ledger: their scopes hold ":r:".
-        let sql = "SELECT s.scope, s.hi, COALESCE(w.explained, 0), w.seen, w.seen_at FROM sequences s \
-                   LEFT JOIN gap_watermarks w ON w.scope = s.scope \
-                   WHERE s.scope > ? AND s.scope NOT LIKE '%:r:%' AND s.hi > COALESCE(w.explained, 0) \
-                   ORDER BY s.scope LIMIT ?";
-        let after = after.map(Scope::key).unwrap_or_default();
-        let rows = self.fetch_all(sql, (after, limit)).await?;
-        rows.iter()
-            .map(|row| {
-                let mut row = ColumnReader::over(row);
-                let scope = row.scope()?;
-                let (high, explained) = (row.count()?, row.count()?);
-                let seen = row.get::<Option<i64>>()?.map(i64::cast_unsigned);
-                let seen_at = row.optional_millis()?;
-                Ok(Watermark {
-                    scope,
-                    high,
-                    explained,
-                    seen: seen.zip(seen_at),
-                })
-            })
-            .collect()
+        self.unexplained_scopes(after, limit).await
+    }
+
+    async fn changed(&self, limit: u32) -> Result<Vec<Watermark>> {
+        self.changed_scopes(limit).await
+    }
+
+    async fn sweep(&self, limit: u32) -> Result<Vec<Watermark>> {
+        self.sweep_scopes(limit).await
+    }
+
+    async fn marked(
+        &self,
+        through: Millis,
+        after: Option<&Watermark>,
+        limit: u32,
+    ) -> Result<Vec<Watermark>> {
+        self.marked_scopes(through, after, limit).await
     }
 
     async fn set_marks(&self, seen: &[(Scope, u64)], now: Millis) -> Result<()> {
-        self.write(async |tx| mark_all_seen(tx, seen, now).await)
-            .await
+        let partitions = self
+            .backend
+            .partitions
+            .split(seen.iter().copied(), |(scope, _)| scope.app());
+        for seen in partitions.into_values() {
+            self.write(async |tx| set_marks(tx, &seen, now).await)
+                .await?;
+        }
+        Ok(())
     }
 
     async fn present(&self, scope: Scope, lo: u64, hi: u64, limit: u32) -> Result<Vec<u64>> {
@@ -121,7 +116,9 @@ impl Upkeep for SqlStore {
     }
 
     async fn jumps(&self, scope: Scope, lo: u64, hi: u64) -> Result<Vec<u64>> {
-        let sql = "SELECT at FROM number_jumps WHERE scope = ? AND at > ? AND at <= ? ORDER BY at";
+        let sql = format!(
+            "SELECT at FROM number_jumps WHERE {SCOPE_KEY} AND at > ? AND at <= ? ORDER BY at"
+        );
         let rows = self.fetch_all(sql, (scope, lo, hi)).await?;
         rows.iter()
             .map(|row| ColumnReader::over(row).count())
@@ -129,30 +126,19 @@ impl Upkeep for SqlStore {
     }
 
     async fn explain(&self, explanations: &[Explanation]) -> Result<()> {
-        self.write(async |tx| explain_all(tx, explanations).await)
-            .await
+        let partitions = self
+            .backend
+            .partitions
+            .split(explanations, |it| it.scope.app());
+        for explanations in partitions.into_values() {
+            self.write(async |tx| explain_all(tx, explanations).await)
+                .await?;
+        }
+        Ok(())
     }
 
-    async fn trim_gaps(&self) -> Result<u64> {
-        let mut trimmed = 0;
-        let (mut scope, mut lo) = (String::new(), -1);
-        loop {
-            // Usually nothing has been stored in a gap. This is checked outside a write
-            // transaction, so that writers are not blocked.
-            let gaps = self.gaps_after(&scope, lo).await?;
-            let Some((last, gap)) = gaps.last() else {
-                return Ok(trimmed);
-            };
-            (scope, lo) = (last.key(), gap.from.as_i64());
-            for (scope, gap) in gaps {
-                let (from, to) = (gap.from.get() - 1, gap.to.get());
-                if !self.present(scope, from, to, 1).await?.is_empty() {
-                    trimmed += self
-                        .write(async |tx| trim_one(tx, scope, gap.from).await)
-                        .await?;
-                }
-            }
-        }
+    async fn trim_gaps(&self, limit: u32, stubs_before: Millis) -> Result<u64> {
+        self.trim_next_gaps(limit, stubs_before).await
     }
 }
 
@@ -203,40 +189,44 @@ impl SqlStore {
 /// Counts the live rows, and selects the stored count in the same statement, so both come from one
 /// snapshot. A total is compared with the counts that it adds up.
 fn rows_and_count_sql(counted: CountKey) -> String {
-    let live = format!("state = {LIVE} AND uid IS NOT NULL");
-    let (n, bytes, from) = match counted {
+    let live = format!("r.state = {LIVE} AND r.uid IS NOT NULL");
+    let (n, bytes, rows) = match counted {
         CountKey::ChatsOf(_) => (
-            "1",
-            CHAT_TEXTS.bytes(),
-            format!("chats WHERE app_id = ? AND 0 = ? AND {live}"),
+            "COUNT(r.uid)",
+            CHAT_TEXTS.bytes("r."),
+            format!("chats r ON 0 = ? AND {live}"),
         ),
         CountKey::MessagesOf(_) => (
-            "1",
-            MESSAGE_TEXTS.bytes(),
-            format!("messages WHERE app_id = ? AND chat_number = ? AND {live}"),
+            "COUNT(r.uid)",
+            MESSAGE_TEXTS.bytes("r."),
+            format!("messages r ON r.chat_number = ? AND {live}"),
         ),
         CountKey::TotalOf(_) => (
-            "CASE kind WHEN 1 THEN n ELSE 0 END",
-            "bytes".to_owned(),
-            "counts WHERE kind IN (0, 1) AND app_id = ? AND 0 = ?".to_owned(),
+            "SUM(CASE r.kind WHEN 1 THEN r.n ELSE 0 END)",
+            "r.bytes".to_owned(),
+            "counts r ON 0 = ? AND r.kind IN (0, 1)".to_owned(),
         ),
     };
-    let rows =
-        [n, &bytes].map(|value| format!("CAST(COALESCE(SUM({value}), 0) AS SIGNED INTEGER)"));
+    let counted_rows = [n, &format!("SUM({bytes})")]
+        .map(|sum| format!("CAST(COALESCE({sum}, 0) AS SIGNED INTEGER)"));
     let (kind, ..) = counted_columns(counted);
-    let recorded = ["n", "bytes"].map(|column| exact_sum(column, kind, "?", "?"));
-    let (rows, recorded) = (rows.join(", "), recorded.join(", "));
-    format!("SELECT {rows}, {recorded} FROM {from}")
+    let recorded = ["n", "bytes"].map(|column| exact_sum(column, kind, "a.app_id", "?"));
+    format!(
+        "SELECT {}, {} FROM applications a LEFT JOIN {rows} AND r.app_id = a.app_id \
+         WHERE a.app_id = ? GROUP BY a.app_id",
+        counted_rows.join(", "),
+        recorded.join(", ")
+    )
 }
 
-/// The application and the chat for each of the five conditions in `rows_and_count_sql`.
-fn everywhere(counted: CountKey) -> [(i64, i64); 5] {
+/// The chat for each of the five conditions in `rows_and_count_sql`, then the application.
+fn rows_and_count_values(counted: CountKey) -> (Vec<i64>, i64) {
     let (_, app, chat) = counted_columns(counted);
-    [(app, chat); 5]
+    (vec![chat; 5], app)
 }
 
-fn drift(counted: CountKey, row: Option<AnyRow>) -> Result<Option<Drift>> {
-    let row = row.ok_or_else(|| damaged("a SUM without a row"))?;
+fn drift(counted: CountKey, row: Option<Row>) -> Result<Option<Drift>> {
+    let row = row.ok_or_else(|| damaged("a count without an application"))?;
     let mut row = ColumnReader::over(&row);
     let (rows, recorded) = (row.n_and_bytes()?, row.n_and_bytes()?);
     let drift = Drift {
@@ -255,7 +245,7 @@ async fn repair(tx: &mut Tx, counted: CountKey) -> Result<()> {
     let unchanged = [(counted, Count::default())];
     add_to_counts(tx, &unchanged).await?;
     let row = tx
-        .fetch_optional(rows_and_count_sql(counted), &everywhere(counted)[..])
+        .fetch_optional(rows_and_count_sql(counted), rows_and_count_values(counted))
         .await?;
     if let Some(Drift { recorded, rows, .. }) = drift(counted, row)? {
         add_to_counts(tx, &[(counted, rows - recorded)]).await?;

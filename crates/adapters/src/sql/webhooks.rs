@@ -4,9 +4,10 @@
 use super::applications::{check_key, lock_application};
 use super::bind::Bind;
 use super::decode::{ColumnReader, LIVE, damaged};
+use super::driver::Parameters;
 use super::list::skip_damaged;
 use super::statement::insert;
-use super::{SqlQuery, SqlStore, Tx};
+use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
@@ -56,7 +57,7 @@ impl Webhooks for SqlStore {
              lease = lease + 1, updated_at = ? WHERE uid = ? AND app_id = ?"
         );
         self.write(async |tx| {
-            check_key(tx, by, now).await?;
+            check_key(tx, tenant, by, now).await?;
             Ok(tx.run(sql, (changes, now, now, id, tenant)).await? > 0)
         })
         .await
@@ -98,9 +99,9 @@ impl Webhooks for SqlStore {
                 continue;
             };
             // Finds no row if another worker was faster.
-            let sql = "UPDATE webhooks SET lease = lease + 1, leased_until = ? WHERE uid = ? AND lease = ?";
+            let sql = "UPDATE webhooks SET lease = lease + 1, leased_until = ? WHERE uid = ? AND app_id = ? AND lease = ?";
             let is_leased = self
-                .update_one(sql, (until, due.webhook.id, due.lease))
+                .update_one(sql, (until, due.webhook.id, due.app, due.lease))
                 .await;
             match is_leased {
                 Ok(true) => {
@@ -119,13 +120,13 @@ impl Webhooks for SqlStore {
     async fn end_lease(&self, leased: &LeasedWebhook, state: &WebhookState) -> Result<bool> {
         let sql = "UPDATE webhooks SET last = ?, mark = ?, enabled = ?, test_requested = ?, failures = ?, \
                    failing_since = ?, next_attempt_at = ?, last_success_at = ?, last_error = ?, \
-                   lease = lease + 1, leased_until = 0 WHERE uid = ? AND lease = ?";
-        let id = leased.webhook.id;
+                   lease = lease + 1, leased_until = 0 WHERE uid = ? AND app_id = ? AND lease = ?";
+        let id = (leased.webhook.id, leased.app);
         if self.update_one(sql, (state, id, leased.lease)).await? {
             return Ok(true);
         }
         // The webhook was changed meanwhile. A later lease would end at another time.
-        let sql = "UPDATE webhooks SET leased_until = 0 WHERE uid = ? AND leased_until = ?";
+        let sql = "UPDATE webhooks SET leased_until = 0 WHERE uid = ? AND app_id = ? AND leased_until = ?";
         self.update_one(sql, (id, leased.until)).await?;
         Ok(false)
     }
@@ -144,7 +145,7 @@ async fn create(
     if !lock_application(tx, tenant, lock).await? {
         return Ok(false);
     }
-    check_key(tx, by, webhook.created_at).await?;
+    check_key(tx, tenant, by, webhook.created_at).await?;
     let sql = "SELECT uid FROM webhooks WHERE app_id = ?";
     let existing = tx.fetch_all(sql, tenant).await?;
     if existing.len() >= limit as usize {
@@ -180,7 +181,7 @@ async fn create(
 /// Binds `last, mark, enabled, test_requested, failures, failing_since, next_attempt_at,
 /// last_success_at, last_error`.
 impl Bind for WebhookState {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
         let Self {
             last,
             enabled,
@@ -191,8 +192,9 @@ impl Bind for WebhookState {
             last_success_at,
             last_error,
         } = self;
-        let query = (last.position, last.mark, enabled, test_requested, failures).bind_to(query);
-        (failing_since, next_attempt_at, last_success_at, last_error).bind_to(query)
+        let parameters =
+            (last.position, last.mark, enabled, test_requested, failures).bind_to(parameters);
+        (failing_since, next_attempt_at, last_success_at, last_error).bind_to(parameters)
     }
 }
 
@@ -208,15 +210,15 @@ fn assignment(change: &WebhookChange) -> &'static str {
 
 /// Binds the values for `assignment`.
 impl Bind for WebhookChange {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
         match self {
-            Self::Url(url) => url.as_str().bind_to(query),
-            Self::Enabled(enabled) => enabled.bind_to(query),
+            Self::Url(url) => url.as_str().bind_to(parameters),
+            Self::Enabled(enabled) => enabled.bind_to(parameters),
             Self::Secret {
                 new,
                 keep_old_until,
-            } => (new.as_bytes(), keep_old_until).bind_to(query),
-            Self::Test => query,
+            } => (new.as_bytes(), keep_old_until).bind_to(parameters),
+            Self::Test => parameters,
         }
     }
 }

@@ -3,13 +3,14 @@
 
 use super::Tx;
 use super::decode::ColumnReader;
+use super::driver::Row;
+use super::keys::SCOPE_KEY;
 use super::list::{KeyedRow, ListQuery};
 use super::rows::MESSAGE_COLUMNS;
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{ChatKey, Message, MessageKey, Number, Scope};
 use ports::{MessagePage, Window};
-use sqlx::any::AnyRow;
 
 /// How many rows a page may read for each of its messages, if many are deleted.
 const MAX_ROWS_PER_MESSAGE: u32 = 5;
@@ -152,12 +153,13 @@ async fn window_rows(
 
 /// The gaps in `(lo, hi]`: first and last number, in ascending order.
 async fn gaps(tx: &mut Tx, chat: ChatKey, lo: u64, hi: u64) -> Result<Vec<(u64, u64)>> {
-    let sql =
-        "SELECT lo, hi FROM number_gaps WHERE scope = ? AND hi > ? AND lo <= ? ORDER BY lo LIMIT ?";
+    let sql = format!(
+        "SELECT lo, hi FROM number_gaps WHERE {SCOPE_KEY} AND hi > ? AND lo <= ? ORDER BY lo LIMIT ?"
+    );
     let rows = tx
         .fetch_all(sql, (Scope::Messages(chat), lo, hi, MAX_GAPS))
         .await?;
-    let range = |row: &AnyRow| {
+    let range = |row: &Row| {
         let mut row = ColumnReader::over(row);
         Ok((row.count()?, row.count()?))
     };

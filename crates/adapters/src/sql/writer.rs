@@ -7,24 +7,32 @@ use super::bind::Bind;
 use super::changes::log_changes;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
-use super::gaps::explained;
+use super::driver::Parameters;
 use super::keys::{CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
-use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
-use super::{SqlQuery, SqlStore, Tx, purge_cursors};
+use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
+use super::watermarks::explained;
+use super::{SqlStore, Tx, purge_cursors};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::{ExistingRows, Keys, LedgerEntry, Plan, Precondition};
-use model::{MessageKey, Scope, State};
+use model::rows::{ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition};
+use model::{MessageKey, Partitions, Scope, State, clock};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[async_trait]
 impl Writer for SqlStore {
+    fn partitions(&self) -> Partitions {
+        self.backend.partitions
+    }
+
     async fn apply(&self, keys: &Keys, plan: &Planner<'_>) -> Result<Plan> {
         self.write(async |tx| {
             let plan = plan(&read(tx, keys).await?);
+            if let Some(commit) = plan.commit {
+                tx.record_commit(commit, keys.apps.iter().copied()).await?;
+            }
             write(tx, &plan).await?;
             Ok(plan)
         })
@@ -79,9 +87,8 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
         .filter_map(|row| Some(row.key.chat.message(row.alias_of?)))
         .collect();
     read_messages_by_key(tx, &targets, &mut existing).await?;
-    for chunk in select_chunks(keys.uids.iter().copied()) {
-        let condition = format!("uid IN ({})", placeholders(chunk.len()));
-        read_messages(tx, by_uid, &condition, &mut existing, &chunk).await?;
+    for (condition, values) in by_uids(keys.uids.iter().copied()) {
+        read_messages(tx, by_uid, &condition, &mut existing, values).await?;
     }
     // These rows are never changed, so they need no lock. If another writer adds one now, this plan
     // conflicts.
@@ -101,20 +108,18 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     Ok(existing)
 }
 
-/// Takes new numbers for retried creates that are not stored yet, if their own number was explained
-/// as a gap.
+/// Takes new numbers for late creates that are not stored yet, if their own number was explained as
+/// a gap.
 async fn renumber_explained(tx: &mut Tx, keys: &Keys, existing: &mut ExistingRows) -> Result<()> {
-    for key in &keys.retried {
-        let row = existing.messages.get(key);
-        if row.is_some_and(|row| !row.is_stub()) {
-            continue;
-        }
+    let scopes = keys.late.iter().map(|key| Scope::Messages(key.chat));
+    let lock = tx.dialect().share_lock;
+    let explained = explained(tx, &scopes.collect(), lock).await?;
+    for key in &keys.late {
         let scope = Scope::Messages(key.chat);
-        let explained = explained(tx, scope).await?;
-        if explained.is_some_and(|explained| key.number.get() <= explained) {
-            existing
-                .renumbered
-                .insert(*key, next_number(tx, scope).await?);
+        let is_explained = explained.get(&scope) >= Some(&key.number.get());
+        if is_explained && existing.messages.get(key).is_none_or(MessageRow::is_stub) {
+            let number = next_number(tx, scope).await?;
+            existing.renumbered.insert(*key, number);
         }
     }
     Ok(())
@@ -166,26 +171,28 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         outcomes: _,
         index: _,
         aliases: _,
-        commit,
+        commit: _,
     } = plan;
-    if let Some(commit) = commit {
-        tx.record_commit(*commit).await?;
-    }
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());
         tx.run(sql, chunk).await?;
     }
     for row in changed_chats {
-        let sql = update("chats", &CHAT_COLUMNS, CHAT_KEY);
-        tx.run(sql, (row, row.key)).await?;
+        update(tx, "chats", &CHAT_COLUMNS, CHAT_KEY, row.parameters()).await?;
     }
     for chunk in insert_chunks(new_messages, |row| 150 + row.text_bytes()) {
         let sql = insert("messages", &MESSAGE_COLUMNS, chunk.len());
         tx.run(sql, chunk).await?;
     }
     for row in changed_messages {
-        let sql = update("messages", &MESSAGE_COLUMNS, MESSAGE_KEY);
-        tx.run(sql, (row, row.key)).await?;
+        update(
+            tx,
+            "messages",
+            &MESSAGE_COLUMNS,
+            MESSAGE_KEY,
+            row.parameters(),
+        )
+        .await?;
     }
     for chunk in insert_chunks(preconditions, |_| 40) {
         let columns = ["app_id", "chat_number", "rev", "held", "checked_at"];
@@ -196,7 +203,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     let chats = new_chats.iter().chain(changed_chats);
     let deleted = chats.filter(|row| row.state == State::Deleted);
     purge_cursors::start(tx, &deleted.map(|row| row.key).collect()).await?;
-    log_changes(tx, changes).await
+    log_changes(tx, changes).await.map(drop)
 }
 
 /// Writes those of these results that are not stored yet.
@@ -220,9 +227,14 @@ pub(super) async fn add_preconditions(tx: &mut Tx, checked: &[Precondition]) -> 
     write(tx, &plan).await
 }
 
+/// The ids are consecutive, and rise with time. In the rare case that one is taken: `Conflict`.
 pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<()> {
-    for chunk in insert_chunks(ledger, |_| 40) {
-        let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
+    const RANDOM_BITS: u32 = 21;
+    let random = clock::random_u64() >> (u64::BITS - RANDOM_BITS);
+    let first = (clock::now().get().cast_unsigned() << RANDOM_BITS) + random;
+    let rows: Vec<_> = (first..).zip(ledger).collect();
+    for chunk in insert_chunks(&rows, |_| 48) {
+        let columns = ["id", "kind", "app_id", "chat_number", "n", "bytes"];
         let sql = insert("count_ledger", &columns, chunk.len());
         tx.run(sql, chunk).await?;
     }
@@ -230,22 +242,28 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
 }
 
 impl Bind for LedgerEntry {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.counted, self.change).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.counted, self.change).bind_to(parameters)
     }
 }
 
 impl Bind for Precondition {
-    fn bind_to(&self, query: SqlQuery) -> SqlQuery {
-        (self.chat, self.rev, self.held, self.checked_at).bind_to(query)
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.chat, self.rev, self.held, self.checked_at).bind_to(parameters)
     }
 }
 
-/// Sets every column, including the key. The key must be bound once more for the condition.
-fn update(table: &str, columns: &[&str], key: &str) -> String {
-    let set: Vec<String> = columns
-        .iter()
-        .map(|column| format!("{column} = ?"))
-        .collect();
-    format!("UPDATE {table} SET {} WHERE {key}", set.join(", "))
+/// Sets every column except those of the key, which come first in `columns` and `row`.
+async fn update(
+    tx: &mut Tx,
+    table: &str,
+    columns: &[&str],
+    key: &str,
+    mut row: Parameters,
+) -> Result<()> {
+    let key_columns = key.matches('?').count();
+    row.0.rotate_left(key_columns);
+    let set = columns[key_columns..].join(" = ?, ");
+    let sql = format!("UPDATE {table} SET {set} = ? WHERE {key}");
+    tx.run(sql, row).await.map(drop)
 }

@@ -91,7 +91,7 @@ fn queued() -> Vec<Vec<u8>> {
         (
             "create_message",
             format!(
-                r#"{MESSAGE},{CREATED},"content":"é","fixed":{{"author":"a","reply_to":2}},"created_at":4,"accepted_at":5,"retried":true"#
+                r#"{MESSAGE},{CREATED},"content":"é","fixed":{{"author":"a","reply_to":2}},"created_at":4,"accepted_at":5,"late":true"#
             ),
         ),
         (

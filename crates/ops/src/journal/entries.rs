@@ -6,7 +6,7 @@ use model::command::{Command, CreateMessage, Queue};
 use model::error::{Error, Result};
 use model::journal::{Entry, EntryKind};
 use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition, RowToIndex};
-use model::{AppId, MessageKey, Number, Uid, clock};
+use model::{AppId, MessageKey, Number, Partitions, Uid, clock};
 use parking_lot::Mutex;
 use ports::{JournalPorts, Planner, Writer};
 use std::collections::HashMap;
@@ -28,6 +28,10 @@ struct Committed {
 
 #[async_trait]
 impl Writer for JournalingWriter<'_> {
+    fn partitions(&self) -> Partitions {
+        self.writer.partitions()
+    }
+
     async fn apply(&self, keys: &Keys, plan: &Planner<'_>) -> Result<Plan> {
         let commit = clock::new_uid();
         let with_commit = |existing: &ExistingRows| Plan {
@@ -154,7 +158,7 @@ fn add(
         (Outcome::ApplicationDeleted, command) => journaled.push(command),
         (_, Command::CreateMessage(mut create)) => {
             // Whether it needs another number is decided.
-            create.retried = false;
+            create.late = false;
             if let Some(number) = aliases.get(&create.key) {
                 journaled.push(Command::CreateMessage(CreateMessage {
                     key: create.key.chat.message(*number),

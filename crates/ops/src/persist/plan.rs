@@ -9,22 +9,24 @@ use model::rows::{
     ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan,
     Precondition, RowToIndex,
 };
-use model::{ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid};
+use model::{
+    AppId, ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid,
+};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// What must be read before `plan` can decide on these commands, whatever is stored already.
 pub fn keys(commands: &[Command]) -> Keys {
-    keys_without(commands, |_| false)
+    keys_of(commands, false)
 }
 
-/// Like `keys`, but assumes that every message is new unless its create is a retry. This saves
+/// Like `keys`, but assumes that every message is new. This saves
 /// looking up each number and uid. If a message is not new, the plan inserts a row whose number or
 /// uid exists: a `Conflict`.
 pub fn keys_if_new(commands: &[Command]) -> Keys {
-    keys_without(commands, |create| !create.retried)
+    keys_of(commands, true)
 }
 
-fn keys_without(commands: &[Command], is_new: fn(&CreateMessage) -> bool) -> Keys {
+fn keys_of(commands: &[Command], are_new: bool) -> Keys {
     let mut keys = Keys::default();
     for command in commands {
         keys.apps.extend(command.app());
@@ -34,13 +36,12 @@ fn keys_without(commands: &[Command], is_new: fn(&CreateMessage) -> bool) -> Key
         match command {
             Command::CreateMessage(create) => {
                 keys.parents.insert(create.key.chat);
-                if is_new(create) {
-                    continue;
+                if create.late {
+                    keys.late.insert(create.key);
                 }
-                keys.messages.insert(create.key);
-                keys.uids.insert(create.uid);
-                if create.retried {
-                    keys.retried.insert(create.key);
+                if !are_new {
+                    keys.messages.insert(create.key);
+                    keys.uids.insert((create.key.chat.app, create.uid));
                 }
             }
             Command::EditMessage(EditMessage { key, .. })
@@ -85,7 +86,7 @@ struct WorkingCopy<'a> {
     now: Millis,
     chats: BTreeMap<ChatKey, ChatRow>,
     messages: BTreeMap<MessageKey, MessageRow>,
-    by_uid: HashMap<Uid, MessageKey>,
+    by_uid: HashMap<(AppId, Uid), MessageKey>,
     /// The conditions checked in this batch, and whether they held.
     preconditions: BTreeMap<(ChatKey, Rev), bool>,
     index: BTreeSet<MessageKey>,
@@ -96,7 +97,7 @@ impl<'a> WorkingCopy<'a> {
         let by_uid = before
             .messages
             .values()
-            .filter_map(|row| Some((row.uid?, row.key)))
+            .filter_map(|row| Some(((row.key.chat.app, row.uid?), row.key)))
             .collect();
         Self {
             before,
@@ -264,7 +265,8 @@ impl<'a> WorkingCopy<'a> {
 
     fn create_message(&mut self, create: &CreateMessage) -> CommandOutcome {
         self.ensure_chat(create.key.chat, create.accepted_at);
-        if let Some(&stored_key) = self.by_uid.get(&create.uid) {
+        let uid = (create.key.chat.app, create.uid);
+        if let Some(&stored_key) = self.by_uid.get(&uid) {
             if self.resolve(create.key) == stored_key {
                 self.index.insert(stored_key);
                 return CommandOutcome::Same;
@@ -278,7 +280,7 @@ impl<'a> WorkingCopy<'a> {
         if let Some(number) = self.before.renumbered.get(&create.key) {
             // The number was published as a gap, so no row may ever be stored under it.
             let stored_key = create.key.chat.message(*number);
-            self.by_uid.insert(create.uid, stored_key);
+            self.by_uid.insert(uid, stored_key);
             self.put_message(new_message(stored_key, create, self.now));
             self.add_alias(create, stored_key);
             return CommandOutcome::New;
@@ -287,7 +289,7 @@ impl<'a> WorkingCopy<'a> {
         if let Some(stub) = &stub {
             merge(&mut row, stub);
         }
-        self.by_uid.insert(create.uid, row.key);
+        self.by_uid.insert(uid, row.key);
         self.put_message(row);
         match stub {
             Some(_) => CommandOutcome::Filled,

@@ -5,13 +5,14 @@
 
 use super::plan::{keys, keys_if_new, plan};
 use backon::Retryable;
-use model::clock;
+use futures::future::join_all;
 use model::command::{Command, DeadLetterReason, Queue};
 use model::error::Error;
 use model::rows::{CommandOutcome, ExistingRows, Plan, RowToIndex};
+use model::{AppId, clock};
 use ports::retry::{PAUSES, is_temporary};
 use ports::{Planner, Writer};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 use telemetry::metrics::{self, BatchOutcome};
@@ -58,11 +59,37 @@ impl CommandResult {
     }
 }
 
-/// Stores a batch. Returns one result for each command, in order, and the rows to index.
-///
+/// Stores a batch, each partition of it in transactions of its own. Returns one result for each
+/// command, in order, and the rows to index.
+pub async fn store(
+    writer: &dyn Writer,
+    queue: Queue,
+    commands: &[Command],
+) -> (Vec<CommandResult>, Vec<RowToIndex>) {
+    let app = |place: &usize| commands[*place].app().unwrap_or(AppId::from_stored(0));
+    let partitions = writer.partitions().split(0..commands.len(), app);
+    if partitions.len() <= 1 {
+        return store_partition(writer, queue, commands).await;
+    }
+    let store_places = |places: Vec<usize>| async move {
+        let part: Vec<_> = places
+            .iter()
+            .map(|place| commands[*place].clone())
+            .collect();
+        (places, store_partition(writer, queue, &part).await)
+    };
+    let storing: Vec<_> = partitions.into_values().map(store_places).collect();
+    let (mut placed, mut index) = (BTreeMap::new(), Vec::new());
+    for (places, (results, rows)) in join_all(storing).await {
+        placed.extend(places.into_iter().zip(results));
+        index.extend(rows);
+    }
+    (placed.into_values().collect(), index)
+}
+
 /// Only a store that is unavailable or overloaded stops the whole batch. After any other error,
 /// including unknown ones, the batch is bisected until the command that causes it is alone.
-pub async fn store(
+async fn store_partition(
     writer: &dyn Writer,
     queue: Queue,
     commands: &[Command],

@@ -145,6 +145,11 @@ pub(super) fn log_filter(text: &str) -> Result<String, String> {
         .map_err(|_| "neither a level nor a list of target=level pairs".to_owned())
 }
 
+pub(super) fn partitions(text: &str) -> Result<model::Partitions, String> {
+    let partitions = text.parse().ok().and_then(model::Partitions::new);
+    partitions.ok_or_else(|| "not one of 1, 2, 4, 8, 16, 32 and 64".to_owned())
+}
+
 pub(super) fn key_prefix(text: &str) -> Result<String, String> {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     let valid = text.len() <= 40

@@ -4,8 +4,9 @@ use super::parse::{self, CaFile};
 use super::{InvalidSettings, Switch, invalid, problem};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum, value_parser};
+use model::Partitions;
 use model::endpoint::{
-    Endpoint, JournalLimits, Numbering, Servers, Trust, check_syntax, complete_url,
+    Endpoint, IndexLayout, JournalLimits, Numbering, Servers, Trust, check_syntax, complete_url,
 };
 use secrecy::{ExposeSecret, SecretString};
 use std::fmt;
@@ -14,19 +15,23 @@ use std::fmt;
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Servers")]
 pub struct ServerSettings {
-    /// The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later. Required. If several of its
-    /// nodes accept writes, the address must lead to only one of them, because each node has its
-    /// own locks.
+    /// The database: MySQL 8.0.17 or later, MariaDB 10.6 or later, or Vitess. Required. If several
+    /// of its nodes accept writes, the address must lead to only one of them, because each node has
+    /// its own locks.
     #[arg(long = "mysql-url-file", env = "CHAT_MYSQL_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_MYSQL_URL", value_parser = parse::url)]
     mysql_url: SecretString,
+    /// The most connections that one process opens to the database. Idle ones are closed after a
+    /// few seconds. 4 to 1000.
+    #[arg(long, env = "CHAT_MYSQL_CONNECTIONS", default_value = "16", value_parser = value_parser!(u32).range(4..=1_000))]
+    mysql_connections: u32,
     /// The broker, RabbitMQ 3.10 or later; the path is the virtual host. Required. Can have several
     /// hosts, separated by commas, which are tried in turn.
     #[arg(long = "rabbitmq-url-file", env = "CHAT_RABBITMQ_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_URL", value_parser = parse::url)]
     rabbitmq_url: SecretString,
-    /// The broker's management API, which shows whether the queues are idle and replicated. Can
-    /// have several hosts. Unset: gaps (numbers that were never stored) stay unexplained.
+    /// The broker's management API, which shows whether the queues are replicated. Can have
+    /// several hosts. Unset: that is not checked, and an existing journal keeps its limits.
     #[arg(long = "rabbitmq-management-url-file", env = "CHAT_RABBITMQ_MANAGEMENT_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_RABBITMQ_MANAGEMENT_URL", value_parser = parse::management_url)]
     rabbitmq_management_url: SecretString,
@@ -79,6 +84,16 @@ pub struct ServerSettings {
     /// Must be equal in all processes.
     #[arg(long, env = "CHAT_NUMBERING", default_value = "redis", value_parser = numbering())]
     numbering: Numbering,
+    /// Groups of applications with queues of their own, which workers store at the same time: 1, 2,
+    /// 4, 8, 16, 32 or 64. Can be raised while the system runs, workers first, and never lowered.
+    #[arg(long, env = "CHAT_PARTITIONS", default_value = "8", value_parser = parse::partitions)]
+    partitions: Partitions,
+    /// Shards of a new search index; `chat-worker reindex` applies a change. 1 to 1024.
+    #[arg(long, env = "CHAT_INDEX_SHARDS", default_value = "4", value_parser = value_parser!(u32).range(1..=1_024))]
+    index_shards: u32,
+    /// Replicas of each of these shards, as far as there are nodes for them. 0 to 10.
+    #[arg(long, env = "CHAT_INDEX_REPLICAS", default_value = "1", value_parser = value_parser!(u32).range(0..=10))]
+    index_replicas: u32,
     /// The journal in RabbitMQ, from which workers store again what the database loses: on or off.
     /// Must be equal in all processes.
     #[arg(long, env = "CHAT_JOURNAL", default_value = "on")]
@@ -203,7 +218,13 @@ impl ServerSettings {
                     elasticsearch,
                     otlp,
                     key_prefix: self.key_prefix.clone(),
+                    mysql_connections: self.mysql_connections,
                     numbering: self.numbering,
+                    partitions: self.partitions,
+                    index_layout: IndexLayout {
+                        shards: self.index_shards,
+                        replicas: self.index_replicas,
+                    },
                     journal: (self.journal == Switch::On).then_some(JournalLimits {
                         max_age_seconds: self.journal_max_age_seconds,
                         max_bytes: self.journal_max_bytes,

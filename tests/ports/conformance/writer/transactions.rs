@@ -131,8 +131,10 @@ pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
         chats: [tenant.chat(2), tenant.chat(3)].into(),
         parents: [tenant.chat(1), tenant.chat(4)].into(),
         messages: [7, 9, 11].map(|n| tenant.message(1, n)).into(),
-        uids: [creates[1].uid, new_uid()].into(),
-        retried: [].into(),
+        uids: [creates[1].uid, new_uid()]
+            .map(|uid| (tenant.app(), uid))
+            .into(),
+        late: [].into(),
         preconditions: [1, 2, 3]
             .map(|rev| (tenant.chat(1), Rev::from_stored(rev)))
             .into(),

@@ -146,7 +146,7 @@ async fn check_privileges(stores: [SqlStore; 3]) {
         upkeep::a_removed_application_leaves_only_its_tombstone,
         gaps::a_row_that_is_stored_late_is_removed_from_its_gap,
         gaps::a_retried_create_whose_number_became_a_gap_gets_a_new_one,
-        gaps::the_stub_of_a_message_in_a_gap_is_removed_and_that_of_a_chat_stays,
+        gaps::the_stub_of_a_message_in_an_old_gap_is_removed_and_that_of_a_chat_stays,
         gaps::missing_numbers_up_to_a_jump_are_a_lost_block,
         webhooks::a_tenant_cannot_change_the_webhooks_of_another,
     );
@@ -184,7 +184,7 @@ async fn an_account_has_no_other_privileges(server: &str) {
     let api = accounts.store("api");
     database
         .execute(
-            "INSERT INTO count_ledger (kind, app_id, chat_number, n, bytes) VALUES (0, 1, 0, 1, 0)",
+            "INSERT INTO count_ledger (id, kind, app_id, chat_number, n, bytes) VALUES (1, 0, 1, 0, 1, 0)",
         )
         .await;
     assert_refused("writing as the API", api.apply(&no_keys, &plan).await);

@@ -13,8 +13,8 @@ use model::{
 };
 use ports::{ChangeLog, Planner, Writer};
 use secrecy::ExposeSecret;
-use sqlx::any::AnyPoolOptions;
-use sqlx::{AnyPool, Row};
+use sqlx::mysql::MySqlPoolOptions;
+use sqlx::{MySqlPool, Row};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -24,7 +24,7 @@ const LATE_ID: u32 = 10;
 
 /// A log of created messages, whose positions are the ids of its rows. It stores nothing else.
 struct AutoIncrementLog {
-    pool: AnyPool,
+    pool: MySqlPool,
     reader_has_passed: Notify,
 }
 
@@ -45,7 +45,7 @@ impl Writer for AutoIncrementLog {
                 .execute(&mut *tx)
                 .await
                 .map_err(Error::internal)?;
-            if inserted.last_insert_id() == Some(LATE_ID.into()) {
+            if inserted.last_insert_id() == u64::from(LATE_ID) {
                 self.reader_has_passed.notified().await;
             }
         }
@@ -122,7 +122,7 @@ async fn a_reader_misses_changes_whose_positions_come_from_an_auto_increment(ser
         )
         .await;
     let url = database.endpoint().url;
-    let pool = AnyPoolOptions::new().max_connections(10);
+    let pool = MySqlPoolOptions::new().max_connections(10);
     let pool = pool.connect(url.expose_secret()).await.unwrap();
     let log = Arc::new(AutoIncrementLog {
         pool,

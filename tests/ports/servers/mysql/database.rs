@@ -8,7 +8,7 @@
 
 use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
 use model::endpoint::{Endpoint, Trust};
-use sqlx::{AnyConnection, AssertSqlSafe, Connection, Executor, Row};
+use sqlx::{AssertSqlSafe, Connection, Executor, Row};
 use std::path::Path;
 use std::process;
 use std::sync::Mutex;
@@ -24,22 +24,28 @@ pub(crate) struct Database {
     /// The address of the server, with an account that has all privileges.
     server: String,
     name: String,
-    /// Whether it has the current tables, unchanged, and may be reused by another test.
-    reusable: bool,
+    afterwards: Afterwards,
+}
+
+#[derive(PartialEq, Eq)]
+enum Afterwards {
+    Dropped,
+    /// It has the current tables, unchanged, so another test can use it.
+    Reused,
+    EndsWithServer,
 }
 
 impl Database {
     /// A new database without tables. `None` if the address of the server is not set.
     pub(super) async fn empty(server: &str) -> Option<Self> {
         let server = servers::address(server)?;
-        sqlx::any::install_default_drivers();
         remove_old_databases(&server).await;
         let name = format!("chat_test_{}_{:016x}", process::id(), rand::random::<u64>());
         execute(&server, format!("CREATE DATABASE {name}")).await;
         Some(Self {
             server,
             name,
-            reusable: false,
+            afterwards: Afterwards::Dropped,
         })
     }
 
@@ -55,14 +61,14 @@ impl Database {
             let database = Self {
                 server,
                 name,
-                reusable: true,
+                afterwards: Afterwards::Reused,
             };
-            database.execute(DELETE_EVERYTHING).await;
+            database.delete_everything().await;
             return Some(database);
         }
         let mut database = Self::empty(server).await?;
         migrate(&database.settings()).await.unwrap();
-        database.reusable = true;
+        database.afterwards = Afterwards::Reused;
         Some(database)
     }
 
@@ -73,11 +79,32 @@ impl Database {
         Some(database)
     }
 
+    /// A keyspace of Vitess, or one of its shards, such as `chat:80-`.
+    pub(super) fn of_vitess(server: &str, name: &str) -> Self {
+        Self {
+            server: server.to_owned(),
+            name: name.to_owned(),
+            afterwards: Afterwards::EndsWithServer,
+        }
+    }
+
+    pub(super) async fn delete_everything(&self) {
+        self.execute(DELETE_EVERYTHING).await;
+    }
+
+    pub(super) async fn number(&self, sql: &str) -> i64 {
+        let mut conn = servers::connect_to_database(&self.address()).await.unwrap();
+        let row = conn.fetch_one(AssertSqlSafe(sql)).await.unwrap();
+        conn.close().await.unwrap();
+        row.get(0)
+    }
+
     pub(super) fn settings(&self) -> MysqlSettings {
         MysqlSettings {
             endpoint: self.endpoint(),
             ca_file: None,
             connections: 10,
+            partitions: model::Partitions::DEFAULT,
         }
     }
 
@@ -141,7 +168,7 @@ impl Database {
 
     /// Every column and key of every table, and the version.
     pub(super) async fn columns(&self) -> Vec<String> {
-        let mut conn = AnyConnection::connect(&self.address()).await.unwrap();
+        let mut conn = servers::connect_to_database(&self.address()).await.unwrap();
         let mut columns = Vec::new();
         for sql in [
             "SELECT CONCAT_WS(' ', table_name, column_name, column_type, is_nullable, column_key, collation_name) \
@@ -165,12 +192,15 @@ const DELETE_EVERYTHING: &str = "DELETE FROM applications; DELETE FROM api_keys;
     DELETE FROM chat_keys; DELETE FROM messages; DELETE FROM counts; \
     DELETE FROM count_ledger; DELETE FROM purges; DELETE FROM sequences; DELETE FROM number_jumps; DELETE FROM number_gaps; \
     DELETE FROM gap_watermarks; DELETE FROM preconditions; DELETE FROM feeds; DELETE FROM changes; \
-    DELETE FROM webhooks; DELETE FROM members";
+    DELETE FROM webhooks; DELETE FROM members; DELETE FROM sweeps";
 
 impl Drop for Database {
     fn drop(&mut self) {
         let (server, name) = (self.server.clone(), self.name.clone());
-        if self.reusable && !std::thread::panicking() {
+        if self.afterwards == Afterwards::EndsWithServer {
+            return;
+        }
+        if self.afterwards == Afterwards::Reused && !std::thread::panicking() {
             FREE.lock().unwrap().push((server, name));
             return;
         }
@@ -194,7 +224,7 @@ fn block_on_thread(future: impl Future<Output = ()> + Send + 'static) {
 
 /// Executes statements without parameters.
 async fn execute(address: &str, sql: impl Into<String>) {
-    let mut conn = AnyConnection::connect(address).await.unwrap();
+    let mut conn = servers::connect_to_database(address).await.unwrap();
     let sql = sqlx::raw_sql(AssertSqlSafe(sql.into()));
     conn.execute(sql).await.unwrap();
     conn.close().await.unwrap();
@@ -206,7 +236,7 @@ async fn remove_old_databases(server: &str) {
     if cleaned.iter().any(|done| done == server) {
         return;
     }
-    let mut conn = AnyConnection::connect(server).await.unwrap();
+    let mut conn = servers::connect_to_database(server).await.unwrap();
     let sql =
         "SELECT schema_name FROM information_schema.schemata WHERE schema_name LIKE 'chat_test_%'";
     for row in conn.fetch_all(sql).await.unwrap() {

@@ -138,6 +138,34 @@ pub(super) async fn everything_comes_back_also_behind_newer_entries(
     assert_eq!(*system.journal.dead_letters.lock(), []);
 }
 
+/// `shard` contains the odd partitions.
+pub(super) async fn one_shard_comes_back(shard: Arc<Database>, store: SqlStore) {
+    let system = System::on(shard, store.clone(), store);
+    let mut chats = [None; 2];
+    while chats.contains(&None) {
+        let chat = system.new_chat().await;
+        chats[usize::from(chat.app.get() % 2 == 1)] = Some(chat);
+    }
+    let chats = chats.map(Option::unwrap);
+    system.check().await;
+    system.back_up().await;
+    system.store(chats.map(|chat| create(chat, 1, "one"))).await;
+    let taken = reserve(&system, Scope::Messages(chats[1]), 10).await + 9;
+    system.check().await;
+    let status = system.ports.commits.status().await.unwrap();
+    assert_eq!(status.went_back_at, Millis::new(0));
+
+    go_back(&system.database).await;
+    assert_eq!(system.read(chats[0], 1).await, "1 one");
+    assert_eq!(system.read(chats[1], 1).await, "Absent");
+    system.check().await;
+    for chat in chats {
+        assert_eq!(system.read(chat, 1).await, "1 one");
+        assert_eq!(system.messages_count(chat).await, 1);
+    }
+    assert!(reserve(&system, Scope::Messages(chats[1]), 1).await > taken);
+}
+
 #[tokio::test]
 async fn duplicated_entries_and_batches_that_change_nothing_are_no_loss() {
     let Some(system) = System::start(MYSQL).await else {

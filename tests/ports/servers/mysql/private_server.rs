@@ -4,7 +4,7 @@
 
 use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
 use model::endpoint::{Endpoint, Trust};
-use sqlx::{AnyConnection, Connection, Executor};
+use sqlx::{Connection, Executor, MySqlConnection};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use testkit::private_server::PrivateServer;
@@ -21,7 +21,6 @@ impl PrivateDatabaseServer {
     /// only read and write rows. Prints `SKIPPED` and returns `None` if tests have no servers.
     pub(super) async fn start(address: &str) -> Option<Self> {
         let server = PrivateServer::start(address).await?;
-        sqlx::any::install_default_drivers();
         let server = Self {
             address: server.address(address),
             server,
@@ -42,7 +41,7 @@ impl PrivateDatabaseServer {
     /// Executes statements with an account that has all privileges.
     pub(super) async fn execute(&self, sql: &'static str) {
         let address = self.address("root", "development");
-        let mut conn = AnyConnection::connect(&address).await.unwrap();
+        let mut conn = MySqlConnection::connect(&address).await.unwrap();
         conn.execute(sqlx::raw_sql(sql)).await.unwrap();
         conn.close().await.unwrap();
     }
@@ -63,6 +62,7 @@ impl PrivateDatabaseServer {
             },
             ca_file: None,
             connections: 4,
+            partitions: model::Partitions::DEFAULT,
         }
     }
 

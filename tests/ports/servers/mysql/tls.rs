@@ -23,6 +23,7 @@ async fn ready(
         endpoint,
         ca_file: ca_file.map(PathBuf::from),
         connections: 1,
+        partitions: model::Partitions::DEFAULT,
     };
     open_mysql(&settings)?.schema_ready().await
 }
@@ -82,6 +83,7 @@ async fn an_invalid_address_is_refused_and_its_password_is_not_shown() {
             },
             ca_file: None,
             connections: 1,
+            partitions: model::Partitions::DEFAULT,
         };
         let Err(error @ Error::Invalid { .. }) = open_mysql(&settings) else {
             panic!("{address} was accepted");

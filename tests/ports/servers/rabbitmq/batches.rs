@@ -12,7 +12,7 @@ async fn publish_as_one<const N: usize>(host: &VirtualHost, numbers: [u64; N]) {
     let commands = numbers.map(|n| String::from_utf8(encode(&message(n))).unwrap());
     let body = json!({
         "properties": { "delivery_mode": 2 },
-        "routing_key": "chat.messages",
+        "routing_key": "chat.messages.0",
         "payload": commands.join("\n"),
         "payload_encoding": "string",
     });

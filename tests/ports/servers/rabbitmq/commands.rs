@@ -77,7 +77,7 @@ pub(crate) async fn publish_until_confirmed(publisher: &dyn Publisher, envelope:
 }
 
 pub(crate) async fn consume(subscriber: &dyn Subscriber, queue: Queue) -> Box<dyn Deliveries> {
-    subscriber.consume(queue)
+    subscriber.consume(queue, 0)
 }
 
 pub(crate) async fn next_delivery(deliveries: &mut dyn Deliveries) -> Delivery {

@@ -25,7 +25,13 @@ async fn hosts_that_refuse_connections_or_are_silent_are_passed_over() {
         host.management = after(&broken, &host.management);
         let queue = host.ready().await;
         publish(&queue, message(1)).await.unwrap();
-        let missing = async || queue.missing_members().await.ok()?.remove("chat.messages");
+        let missing = async || {
+            queue
+                .missing_members()
+                .await
+                .ok()?
+                .remove("chat.messages.0")
+        };
         eventually(Duration::from_secs(60), missing, |it| *it == Some(0)).await;
     })
     .await;
@@ -48,7 +54,7 @@ async fn a_publisher_and_an_idle_consumer_leave_a_node_whose_queue_does_not_answ
         publish(&queue, message(1)).await.unwrap();
         ack_until(&mut *deliveries, [1].into()).await;
 
-        let suspend = format!("sys:suspend('{}_chat.messages').", host.vhost);
+        let suspend = format!("sys:suspend('{}_chat.messages.0').", host.vhost);
         first.client(&["rabbitmqctl", "eval", &suspend]);
         publish_until_confirmed(&queue, message(2)).await;
         ack_until(&mut *deliveries, [2].into()).await;

@@ -252,7 +252,7 @@ async fn dead_letters_can_be_listed_redriven_and_deleted() {
         assert_eq!(first.envelope, Ok(message(1)));
         assert_eq!(first.reason, "refused");
         assert_eq!(first.error.as_deref(), Some("content: too long in 1"));
-        assert_eq!(first.source.as_deref(), Some("chat.messages"));
+        assert_eq!(first.source.as_deref(), Some("chat.messages.0"));
         assert_eq!(
             first.worker_version.as_deref(),
             Some(env!("CARGO_PKG_VERSION"))

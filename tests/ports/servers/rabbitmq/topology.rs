@@ -15,9 +15,10 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 
 const EXCHANGES: [&str; 3] = ["chat.cmd", "chat.unrouted", "chat.dlx"];
-const QUEUES: [&str; 7] = [
+const QUEUES: [&str; 8] = [
     "chat.chats",
-    "chat.messages",
+    "chat.messages.0",
+    "chat.messages.0.bulk",
     "chat.indexing",
     "chat.indexing.bulk",
     "chat.suspect",
@@ -78,17 +79,17 @@ async fn an_api_is_ready_only_after_a_worker_has_declared_the_queues() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_error_names_a_queue_that_was_declared_with_other_arguments() {
     in_virtual_host(|host| async move {
-        let path = format!("queues/{}/chat.messages", host.vhost);
+        let path = format!("queues/{}/chat.messages.0", host.vhost);
         host.call(Method::PUT, &path, Some(json!({"durable": true})))
             .await;
         let queue = RabbitQueue::open(host.settings()).unwrap();
         let refused = queue.declare().await.unwrap_err().to_string();
         assert!(
-            refused.contains("chat.messages") && refused.contains("other arguments"),
+            refused.contains("chat.messages.0") && refused.contains("other arguments"),
             "{refused}"
         );
         assert!(queue.ready().await.is_err());
-        delete(&host, "queues", "chat.messages").await;
+        delete(&host, "queues", "chat.messages.0").await;
         wait_until_ready(&queue).await;
     })
     .await;
@@ -103,7 +104,7 @@ async fn a_deleted_queue_is_declared_again_and_consumed() {
         let mut deliveries = consume(&worker, Queue::Messages).await;
         publish(&api, message(1)).await.unwrap();
         ack_until(&mut *deliveries, [1].into()).await;
-        delete(&host, "queues", "chat.messages").await;
+        delete(&host, "queues", "chat.messages.0").await;
         publish_until_confirmed(&api, message(2)).await;
         ack_until(&mut *deliveries, [2].into()).await;
         // Message 2 may have been in `chat.unrouted`, but the next one is in the queue that was
@@ -134,7 +135,7 @@ async fn a_command_without_its_queue_is_kept_and_delivered() {
         drop(worker);
         let api = api(&host);
         wait_until_ready(&api).await;
-        delete(&host, "queues", "chat.messages").await;
+        delete(&host, "queues", "chat.messages.0").await;
         publish(&api, message(1)).await.unwrap();
         let worker = host.ready().await;
         let mut deliveries = consume(&worker, Queue::Messages).await;

@@ -112,6 +112,7 @@ impl VirtualHost {
             declares: true,
             max_queue_bytes: RabbitSettings::MAX_QUEUE_BYTES,
             journal: None,
+            partitions: model::Partitions::ONE,
         }
     }
 

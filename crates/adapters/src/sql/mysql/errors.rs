@@ -93,8 +93,25 @@ pub(super) fn classify(error: sqlx::Error) -> Error {
         Meaning::Busy => Error::Busy(format!("the database is locked: {error}")),
         Meaning::Refused => Error::Refused(error.to_string()),
         Meaning::Unavailable(check) => unavailable(&error, check),
+        Meaning::Unknown if is_shard_unavailable(&error) => {
+            unavailable(&error, "check that each shard has a primary")
+        }
         Meaning::Unknown => Error::internal(error),
     }
+}
+
+/// Vitess has one number for most errors of its own, and names their kind in the text.
+fn is_shard_unavailable(error: &sqlx::Error) -> bool {
+    const SIGNS: [&str; 6] = [
+        "code = Unavailable",
+        "code = FailedPrecondition",
+        "code = DeadlineExceeded",
+        "no healthy tablet",
+        "primary is not serving",
+        "is being resharded",
+    ];
+    let text = error.to_string();
+    SIGNS.iter().any(|sign| text.contains(sign))
 }
 
 /// Errors that did not come from the server, such as a lost connection.

@@ -5,8 +5,9 @@
 
 use super::super::SqlStore;
 use super::super::decode::ColumnReader;
+use super::super::driver;
 use super::super::limits::Limits;
-use model::error::Result;
+use model::error::{Error, Result};
 use sqlx::{Connection, Executor};
 use std::time::Duration;
 
@@ -20,14 +21,17 @@ impl SqlStore {
     /// work. Stops `work` with an error if the connection to the server is lost, or if another
     /// server becomes the primary: that one does not know the lock.
     pub async fn with_index_lock<T>(&self, work: impl Future<Output = T>) -> Result<Option<T>> {
-        let mut conn = self.backend.acquire(&self.writes.pool).await?.detach();
+        let driver::Connection::Mysql(conn) = self.backend.acquire(&self.writes.pool).await? else {
+            return Err(Error::internal("only a server has locks with names"));
+        };
+        let mut conn = conn.detach();
         let mut limits = Limits::new(&self.backend);
         let locked = limits.run(async {
             conn.execute(CLOSE_WHEN_IDLE).await?;
             conn.fetch_one(LOCK).await
         });
         let row = locked.await.map_err(|error| self.backend.error(error))?;
-        if ColumnReader::over(&row).get::<Option<i64>>()? != Some(1) {
+        if ColumnReader::over(&row.into()).get::<Option<i64>>()? != Some(1) {
             let _ = conn.close().await;
             return Ok(None);
         }

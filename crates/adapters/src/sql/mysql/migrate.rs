@@ -14,9 +14,9 @@ use super::{
 };
 use model::error::{Error, Result};
 use model::{InvalidValue, clock};
-use sqlx::any::AnyConnectOptions;
 use sqlx::migrate::{MigrateError, Migrator};
-use sqlx::{AnyConnection, Connection, Executor};
+use sqlx::mysql::MySqlConnectOptions;
+use sqlx::{Connection, Executor, MySqlConnection};
 use std::time::Duration;
 
 static MIGRATIONS: Migrator = sqlx::migrate!("../../migrations/mysql");
@@ -63,7 +63,7 @@ pub async fn migrate_for(
 ) -> Result<Migrated> {
     let backend = open_mysql(settings)?.backend;
     let options = options(settings)?;
-    let connected = with_timeout(CONNECT_TIMEOUT, AnyConnection::connect_with(&options)).await;
+    let connected = with_timeout(CONNECT_TIMEOUT, MySqlConnection::connect_with(&options)).await;
     let mut conn = connected.map_err(|error| backend.error(error))?;
     let migrated = migrate_on(&mut conn, &options, owner).await;
     // Closing the connection releases the lock.
@@ -72,15 +72,15 @@ pub async fn migrate_for(
 }
 
 async fn migrate_on(
-    conn: &mut AnyConnection,
-    options: &AnyConnectOptions,
+    conn: &mut MySqlConnection,
+    options: &MySqlConnectOptions,
     owner: Option<&DatabaseOwner>,
 ) -> Result<Migrated> {
     conn.execute(BEGIN_SESSION)
         .await
         .map_err(errors::classify)?;
     let row = conn.fetch_one(LOCK).await.map_err(errors::classify)?;
-    if ColumnReader::over(&row).get::<Option<i64>>()? != Some(1) {
+    if ColumnReader::over(&row.into()).get::<Option<i64>>()? != Some(1) {
         return Err(Error::Busy(
             "another migration has been running for a minute".into(),
         ));
@@ -118,7 +118,7 @@ async fn migrate_on(
 /// Returns when the server has released the lock, because the connection of the migration broke.
 /// The migration itself may wait forever then: while a table is changed, nothing is sent, and a NAT
 /// or a load balancer drops such a connection silently.
-async fn lock_lost(options: &AnyConnectOptions) {
+async fn lock_lost(options: &MySqlConnectOptions) {
     loop {
         tokio::time::sleep(LOCK_CHECK_INTERVAL).await;
         // A server that does not answer now may still be running the migration.
@@ -129,25 +129,25 @@ async fn lock_lost(options: &AnyConnectOptions) {
     }
 }
 
-async fn is_lock_free(options: &AnyConnectOptions) -> Result<bool> {
-    let connected = AnyConnection::connect_with(options).await;
+async fn is_lock_free(options: &MySqlConnectOptions) -> Result<bool> {
+    let connected = MySqlConnection::connect_with(options).await;
     let mut conn = connected.map_err(errors::classify)?;
     let row = conn
         .fetch_one(IS_LOCK_FREE)
         .await
         .map_err(errors::classify)?;
     let _ = conn.close().await;
-    Ok(ColumnReader::over(&row).get::<Option<i64>>()? == Some(1))
+    Ok(ColumnReader::over(&row.into()).get::<Option<i64>>()? == Some(1))
 }
 
 /// Whether `owner` is recorded already. Fails if another owner is recorded, unless `owner` adopts
 /// the database.
-async fn is_recorded(conn: &mut AnyConnection, owner: &DatabaseOwner) -> Result<bool> {
+async fn is_recorded(conn: &mut MySqlConnection, owner: &DatabaseOwner) -> Result<bool> {
     let row = unless_table_missing(conn.fetch_optional("SELECT name FROM owner").await)?;
     let Some(row) = row.flatten() else {
         return Ok(false);
     };
-    let recorded: String = ColumnReader::over(&row).get()?;
+    let recorded: String = ColumnReader::over(&row.into()).get()?;
     if recorded != owner.name && !owner.adopts {
         return Err(Error::invalid(
             "database",
@@ -161,11 +161,10 @@ async fn is_recorded(conn: &mut AnyConnection, owner: &DatabaseOwner) -> Result<
 }
 
 /// The version in `schema_info`; 0 if this table is missing or empty.
-async fn version(conn: &mut AnyConnection) -> Result<i64> {
+async fn version(conn: &mut MySqlConnection) -> Result<i64> {
     let row = unless_table_missing(conn.fetch_optional("SELECT version FROM schema_info").await)?;
     row.flatten()
-        .as_ref()
-        .map_or(Ok(0), |row| ColumnReader::over(row).get())
+        .map_or(Ok(0), |row| ColumnReader::over(&row.into()).get())
 }
 
 /// `None` if the table does not exist.

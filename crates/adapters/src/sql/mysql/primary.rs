@@ -7,11 +7,11 @@
 
 use super::super::SqlStore;
 use super::super::decode::ColumnReader;
+use super::super::driver::Row;
 use super::errors::{self, READ_ONLY};
 use model::error::{Error, Result};
 use parking_lot::Mutex;
-use sqlx::any::AnyRow;
-use sqlx::{AnyConnection, Executor};
+use sqlx::{Executor, MySqlConnection};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -19,7 +19,10 @@ use tokio::sync::watch;
 /// `read_only` is a number in MySQL, and a word since MariaDB 12.
 const SELECT_SERVER: &str = "SELECT \
     CAST(CONCAT(@@hostname, ':', @@port, ' with server_id ', @@server_id) AS CHAR(320)), \
-    CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only";
+    CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only, \
+    LOCATE('Vitess', @@version) > 0";
+/// Vitess follows the primaries of its shards itself, and any of them may answer `SELECT_SERVER`.
+const VITESS: &str = "Vitess";
 
 #[derive(Default)]
 pub(super) struct Primary {
@@ -43,9 +46,9 @@ pub(super) struct Server {
 impl Primary {
     /// Takes the server of a new connection for the primary. `Unavailable`: it is a replica, whose
     /// rows may be old. A primary that has become read-only is still read until there is a new one.
-    pub(super) async fn admit(&self, conn: &mut AnyConnection) -> Result<Server> {
+    pub(super) async fn admit(&self, conn: &mut MySqlConnection) -> Result<Server> {
         let row = conn.fetch_one(SELECT_SERVER).await;
-        let server = decode(&row.map_err(errors::classify)?)?;
+        let server = decode(&row.map_err(errors::classify)?.into())?;
         self.record(&server, Instant::now())?;
         Ok(server)
     }
@@ -96,7 +99,7 @@ impl Server {
 }
 
 impl SqlStore {
-    /// `Unavailable` if the server is read-only.
+    /// `Unavailable` if the server is read-only, or has more shards than there are partitions.
     pub async fn check_writable(&self) -> Result<()> {
         // The pool would say only after seconds why it gets no first connection.
         if self.identity().get().is_err() {
@@ -104,15 +107,71 @@ impl SqlStore {
         }
         let row = self.fetch_optional(SELECT_SERVER, ()).await?;
         let row = row.ok_or_else(|| Error::internal("a SELECT without a table returned no row"))?;
-        let checked = decode(&row)?.check_writable();
+        let server = decode(&row)?;
+        let checked = match server.name.as_str() {
+            VITESS => self.check_shards().await,
+            _ => server.check_writable(),
+        };
         checked.map_err(|error| self.backend.with_address(error))
+    }
+
+    /// A shard that has no rows in `journal_cursor` could go back unnoticed.
+    async fn check_shards(&self) -> Result<()> {
+        let partitions = self.backend.partitions.count();
+        let sql = "SELECT DATABASE()";
+        let keyspace = self.fetch_optional(sql, ()).await?;
+        let keyspace = keyspace.map_or(Ok(None), |row| ColumnReader::over(&row).get())?;
+        let prefix = keyspace.map_or(String::new(), |name: String| name + "/");
+        for row in &self.fetch_all("SHOW VITESS_SHARDS", ()).await? {
+            let shard: String = ColumnReader::over(row).get()?;
+            if let Some(range) = shard.strip_prefix(&prefix)
+                && splits_a_partition(range, partitions)
+            {
+                let problem = format!(
+                    "its shard {shard} has a part of one of the {partitions} partitions; use a \
+                     power of two of equal shards, and raise CHAT_PARTITIONS to at least that"
+                );
+                return Err(Error::unavailable("database", problem));
+            }
+        }
+        Ok(())
     }
 }
 
-fn decode(row: &AnyRow) -> Result<Server> {
-    let mut row = ColumnReader::over(row);
-    Ok(Server {
-        name: row.get()?,
-        is_read_only: row.get::<i64>()? != 0,
+/// `range` is the name of a shard, such as `40-80`: the first bytes of its keys, in hexadecimal.
+/// The vindex `reverse_bits` turns the partition into the first bits of the key.
+fn splits_a_partition(range: &str, partitions: u32) -> bool {
+    range.split('-').any(|bound| {
+        let bound = u64::from_str_radix(&format!("{bound:0<16}"), 16).unwrap_or(1);
+        bound << partitions.ilog2() != 0
     })
+}
+
+fn decode(row: &Row) -> Result<Server> {
+    let mut row = ColumnReader::over(row);
+    let (name, is_read_only, is_vitess) = (row.get()?, row.flag()?, row.flag()?);
+    Ok(Server {
+        name: if is_vitess { VITESS.to_owned() } else { name },
+        is_read_only: is_read_only && !is_vitess,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shard_must_begin_and_end_between_two_partitions() {
+        for (range, partitions, splits) in [
+            ("0", 1, false),
+            ("-", 1, false),
+            ("-80", 1, true),
+            ("-80", 2, false),
+            ("40-80", 2, true),
+            ("40-80", 8, false),
+            ("-55", 64, true),
+        ] {
+            assert_eq!(splits_a_partition(range, partitions), splits, "{range}");
+        }
+    }
 }

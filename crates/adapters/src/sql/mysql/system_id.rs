@@ -3,15 +3,16 @@
 
 use super::super::SqlStore;
 use super::super::decode::{ColumnReader, damaged};
+use super::super::driver::Row;
 use super::errors;
 use crate::identity::Identity;
 use model::endpoint::RUN_MIGRATE;
 use model::error::{Error, Result};
 use model::{SystemId, clock};
-use sqlx::any::AnyRow;
-use sqlx::{AnyConnection, Executor};
+use sqlx::{Executor, MySqlConnection};
 
 const SELECT: &str = "SELECT id FROM system_id";
+const INSERT: &str = "INSERT INTO system_id (id) VALUES (?)";
 /// The error of the webhooks of a copy, for their owners.
 const DISABLED_IN_COPY: &str = "disabled, because this system is a copy of another one";
 
@@ -47,8 +48,9 @@ impl SqlStore {
         let previous = self.system_id().await?;
         let (id, now) = (SystemId::from_random(clock::random_u64()), clock::now());
         self.write(async |tx| {
-            tx.run("UPDATE system_id SET id = ?", id.to_string())
-                .await?;
+            // Vitess cannot update the column that decides the shard.
+            tx.run("DELETE FROM system_id", ()).await?;
+            tx.run(INSERT, id.to_string()).await?;
             // The copy will have a journal of its own.
             let sql = "UPDATE journal_cursor SET entry_offset = NULL, written_at = NULL";
             tx.run(sql, ()).await?;
@@ -66,31 +68,31 @@ impl SqlStore {
 }
 
 /// Gives the database an id, unless it has one. The caller holds the lock of migrations.
-pub(super) async fn create(conn: &mut AnyConnection) -> Result<()> {
+pub(super) async fn create(conn: &mut MySqlConnection) -> Result<()> {
     let row = conn.fetch_optional(SELECT).await;
     if row.map_err(errors::classify)?.is_none() {
         let id = SystemId::from_random(clock::random_u64());
-        let insert = sqlx::query("INSERT INTO system_id (id) VALUES (?)").bind(id.to_string());
+        let insert = sqlx::query(INSERT).bind(id.to_string());
         insert.execute(conn).await.map_err(errors::classify)?;
     }
     Ok(())
 }
 
 /// Reads the id on a new connection, which may lead to another database than the last one.
-pub(super) async fn observe(conn: &mut AnyConnection, identity: &Identity) -> sqlx::Result<()> {
+pub(super) async fn observe(conn: &mut MySqlConnection, identity: &Identity) -> sqlx::Result<()> {
     let row = match conn.fetch_optional(SELECT).await {
         // The table or the right to read it is missing. The pool would hide this error, so it is
         // left to `SqlStore::system_id`.
         Err(sqlx::Error::Database(_)) => None,
         row => row?,
     };
-    if let Some(id) = row.and_then(|row| decode(&row).ok()) {
+    if let Some(id) = row.and_then(|row| decode(&row.into()).ok()) {
         identity.observe(id);
     }
     Ok(())
 }
 
-fn decode(row: &AnyRow) -> Result<SystemId> {
+fn decode(row: &Row) -> Result<SystemId> {
     let id: String = ColumnReader::over(row).get()?;
     id.parse().map_err(|_| damaged("the system id"))
 }

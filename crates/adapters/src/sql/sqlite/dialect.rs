@@ -13,11 +13,10 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
     by_uid: "",
     // https://www.sqlite.org/optoverview.html#crossjoin
     join_in_order: "CROSS JOIN",
-    or_add_to_count: " ON CONFLICT (kind, app_id, chat_number) \
-                      DO UPDATE SET n = n + excluded.n, bytes = bytes + excluded.bytes",
-    or_add_to_last: " ON CONFLICT (app_id) DO UPDATE SET last = last + excluded.last",
-    or_restart_purge: " ON CONFLICT (app_id, chat_number) \
-                       DO UPDATE SET purged_through = 0, mark = excluded.mark",
+    or_update: |primary_key, assignments| {
+        let assignments = assignments.replace("NEW(", "(excluded.");
+        format!(" ON CONFLICT ({primary_key}) DO UPDATE SET {assignments}")
+    },
     // DELETE has a LIMIT only if SQLite was compiled with it:
     // https://www.sqlite.org/lang_delete.html
     delete_some: |table, primary_key, condition| {
