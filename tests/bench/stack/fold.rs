@@ -33,10 +33,13 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
         connections: CONNECTIONS,
         partitions: model::Partitions::DEFAULT,
     })?;
+    // New ids each time, as in production: reusing those of deleted rows is slow.
+    let mut first_id = 0;
     for round in 1..=workload.rounds {
         for chats in CHATS {
             progress(&format!("fold, round {round}, {chats} chats"));
-            fill(&mut database, chats).await?;
+            fill(&mut database, first_id, chats).await?;
+            first_id += ROWS;
             let start = Instant::now();
             let folded = counts::fold(&store, Duration::MAX).await?;
             let seconds = start.elapsed().as_secs_f64();
@@ -48,8 +51,8 @@ pub(crate) async fn measure(workload: &Workload, results: &mut Results) -> Resul
     Ok(versions(&system).await)
 }
 
-async fn fill(database: &mut Database, chats: u64) -> Result<()> {
-    for first in (0..ROWS).step_by(usize::try_from(ROWS_PER_STATEMENT)?) {
+async fn fill(database: &mut Database, first_id: u64, chats: u64) -> Result<()> {
+    for first in (first_id..first_id + ROWS).step_by(usize::try_from(ROWS_PER_STATEMENT)?) {
         let rows = first..first + ROWS_PER_STATEMENT;
         let rows: Vec<String> = rows
             .map(|row| format!("({row},1,7,{},1,100)", row % chats + 1))

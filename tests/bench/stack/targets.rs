@@ -104,7 +104,7 @@ fn journal(results: &Results) -> Vec<Row> {
 
 fn fold(results: &Results) -> Vec<Row> {
     let rows = fold::CHATS.map(|chats| {
-        let title = format!("fold, ledger of {} chats", format_number(chats as f64));
+        let title = format!("fold, ledger of {chats} chats");
         let row = results.row(&format!("fold {chats}"));
         row.titled(title).at_least(100_000.0)
     });
