@@ -31,8 +31,9 @@ pub trait Numbers: Send + Sync {
     /// The last number assigned in `scope`, or an upper bound when that is not known; 0 if none
     /// was.
     async fn last_assigned(&self, scope: Scope) -> Result<u64>;
-    /// The same for many scopes, with few calls to a server. `None`: every number that was reserved
-    /// may have been assigned.
+    /// The same for many scopes, with few calls to a server. It may be lower while a block is being
+    /// reserved. `None`: every number that was reserved before this call may have been assigned, and
+    /// none of them will be assigned later.
     async fn last_assigned_in(&self, scopes: &[Scope]) -> Result<Vec<Option<u64>>> {
         let mut last = Vec::with_capacity(scopes.len());
         for scope in scopes {

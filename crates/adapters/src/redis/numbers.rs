@@ -42,14 +42,13 @@ const LEASE_MS: u32 = 1_000;
 const KEEP_CLAIMS_MS: u32 = 24 * 60 * 60 * 1_000;
 /// How long deleted chats are remembered, in milliseconds. After that, the store is asked.
 const KEEP_DELETED_MS: u32 = 7 * 24 * 60 * 60 * 1_000;
+/// Redis does nothing else during a script. This many take about a millisecond.
+const SCOPES_PER_CALL: usize = 500;
 
 static ALLOCATE: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/allocate.lua")));
 static INSTALL: LazyLock<Script> =
     LazyLock::new(|| Script::fenced(include_str!("numbers/install.lua")));
-/// Redis does nothing else during a script. This many take about a millisecond.
-const SCOPES_PER_CALL: usize = 500;
-
 static LAST: LazyLock<Script> = LazyLock::new(|| Script::fenced(include_str!("numbers/last.lua")));
 static SETTLE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("numbers/settle.lua")));
 static IS_CLAIMED: LazyLock<Script> =
@@ -354,7 +353,8 @@ impl Numbers for RedisNumbers {
 
     async fn last_assigned(&self, scope: Scope) -> Result<u64> {
         let server = &self.shared.server;
-        let last: Option<Vec<Option<u64>>> = last_call(server, &[scope]).try_run(server).await;
+        let last: Option<Vec<Option<u64>>> =
+            last_call(server, &[scope], false).try_run(server).await;
         match last.as_deref() {
             Some([Some(last)]) => Ok(*last),
             // Redis has no block or is unavailable. No number beyond the last reserved block was
@@ -378,7 +378,7 @@ impl Numbers for RedisNumbers {
             .flat_map(|all| all.chunks(SCOPES_PER_CALL))
             .collect();
         for scopes in calls {
-            let found: Vec<Option<u64>> = last_call(server, scopes).run(server).await?;
+            let found: Vec<Option<u64>> = last_call(server, scopes, true).run(server).await?;
             last.extend(scopes.iter().copied().zip(found));
         }
         Ok(scopes
@@ -402,10 +402,12 @@ impl Numbers for RedisNumbers {
 }
 
 /// All scopes must be on the same node.
-fn last_call(server: &RedisServer, scopes: &[Scope]) -> Call<'static> {
-    scopes.iter().fold(LAST.call(), |call, scope| {
-        call.key(&server.sequence_key(*scope)).arg(kind(*scope))
-    })
+fn last_call(server: &RedisServer, scopes: &[Scope], is_for_gaps: bool) -> Call<'static> {
+    scopes
+        .iter()
+        .fold(LAST.call().arg(u8::from(is_for_gaps)), |call, scope| {
+            call.key(&server.sequence_key(*scope)).arg(kind(*scope))
+        })
 }
 
 fn log_failure(what: &str, recorded: Result<()>) {

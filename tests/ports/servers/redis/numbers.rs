@@ -13,6 +13,7 @@ use ports::{Block, BlockRequest, NumberGrant, Numbers, Sequences, StoredRequest,
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
+use testkit::eventually::eventually;
 
 /// Long enough that a slow machine can repeat a claim while it is still in flight.
 const PUBLISH_DEADLINE: Duration = Duration::from_secs(3);
@@ -74,12 +75,13 @@ mod blocks_of_mysql {
     crate::promises_of_numbers!(promises);
 }
 
-/// `Sequences` on SQLite that counts reservations. With `first_hangs` the first reservation never
-/// returns, and with `unavailable` all reservations fail.
+/// `Sequences` on SQLite that counts reservations. With `first_hangs` the first reservation returns
+/// only after `resume`, and with `unavailable` all reservations fail.
 struct CountingSequences {
     inner: SqlStore,
     reservations: AtomicUsize,
     first_hangs: bool,
+    resume: tokio::sync::Notify,
     unavailable: AtomicBool,
 }
 
@@ -89,6 +91,7 @@ impl CountingSequences {
             inner,
             reservations: AtomicUsize::new(0),
             first_hangs,
+            resume: tokio::sync::Notify::new(),
             unavailable: AtomicBool::new(false),
         })
     }
@@ -104,8 +107,9 @@ impl Sequences for CountingSequences {
             .reservations
             .fetch_add(requests.len(), Ordering::SeqCst);
         if earlier == 0 && self.first_hangs {
-            self.inner.reserve(requests).await?;
-            std::future::pending::<()>().await;
+            let blocks = self.inner.reserve(requests).await;
+            self.resume.notified().await;
+            return blocks;
         }
         self.inner.reserve(requests).await
     }
@@ -208,6 +212,29 @@ async fn a_process_that_hangs_while_it_reserves_delays_others_by_one_second() {
     let other = RedisNumbers::new(shared.open(), Arc::new(store.clone()), 8, PUBLISH_DEADLINE);
     assert_eq!(take(&other, scope).await, 9);
     other.close().await.unwrap();
+    store.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reserved_block_that_counts_as_assigned_is_never_used() {
+    let Some(shared) = Shared::new() else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let store = open_sqlite(&dir.path().join("chat.db"), None)
+        .await
+        .unwrap();
+    let sequences = CountingSequences::new(store.clone(), true);
+    let numbers = RedisNumbers::new(shared.open(), sequences.clone(), 8, PUBLISH_DEADLINE);
+    let scope = Scope::Chats(AppId::from_random(rand::random()));
+    let give_up_the_block = async {
+        let timeout = std::time::Duration::from_secs(10);
+        let high = async || sequences.high(scope).await.unwrap();
+        eventually(timeout, high, |high| *high == 8).await;
+        let last = async || numbers.last_assigned_in(&[scope]).await.unwrap();
+        eventually(timeout, last, |last| *last == [None]).await;
+        sequences.resume.notify_one();
+    };
+    assert_eq!(tokio::join!(take(&numbers, scope), give_up_the_block).0, 9);
+    numbers.close().await.unwrap();
     store.close().await;
 }
 

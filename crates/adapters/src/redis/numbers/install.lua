@@ -6,7 +6,11 @@ local kind, lo, hi, reserved_for = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 if reserved_for ~= fencing_token then
     return 0
 end
-local fields = redis.call('HMGET', sequence, kind .. 'hi', kind .. 'r')
+local fields = redis.call('HMGET', sequence, kind .. 'hi', kind .. 'r', kind .. 'l')
+-- Without the lease, the block may have been taken for lost (see `last.lua`).
+if fields[2] ~= fencing_token and not fields[3] then
+    return 0
+end
 -- Even an outdated record proves that the numbers up to its `hi` were reserved. The database may have lost that.
 if tonumber(lo) < tonumber(fields[1] or 0) then
     return 0
