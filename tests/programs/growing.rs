@@ -95,6 +95,10 @@ async fn raising_the_number_of_partitions_under_load_breaks_no_promise() {
     let [worker, api] = [Role::Messages, Role::Api].map(|role| cluster.members(&[role])[0]);
     // Commands pile up in the old queues, and then in the new ones beside them.
     cluster.stop_members(&[worker]).await;
+    // If this raised the number, `topology` would refuse the lower one.
+    cluster
+        .exit_code_of(&["dlq", "ls"], &[("CHAT_PARTITIONS", "16")])
+        .await;
     let more = [("CHAT_PARTITIONS", "8")];
     assert_eq!(cluster.exit_code_of(&["topology"], &more).await.0, Some(0));
     for member in [api, worker] {

@@ -36,19 +36,19 @@ fn main() -> ExitCode {
             match command {
                 Command::Run { role } => run::run(&settings, &servers, role).await,
                 Command::Topology(arguments) => {
-                    run::topology(&identified(&servers).await?, arguments).await
+                    run::topology(&identified(&servers, true).await?, arguments).await
                 }
                 Command::Migrate(arguments) => migrate::migrate(&servers, arguments).await,
                 Command::Copy { file } => copy::copy(&servers, &file).await,
                 Command::Reconcile(arguments) => {
-                    reconcile::reconcile(&cluster(&servers)?, arguments).await
+                    reconcile::reconcile(&cluster(&servers, false)?, arguments).await
                 }
                 Command::Audit(arguments) => {
-                    audit::audit(&identified(&servers).await?, arguments).await
+                    audit::audit(&identified(&servers, false).await?, arguments).await
                 }
-                Command::Reindex => reindex::reindex(&identified(&servers).await?).await,
+                Command::Reindex => reindex::reindex(&identified(&servers, false).await?).await,
                 Command::DeadLetters(command) => {
-                    dead_letters::run(&identified(&servers).await?, command).await
+                    dead_letters::run(&identified(&servers, false).await?, command).await
                 }
             }
         })
@@ -57,19 +57,20 @@ fn main() -> ExitCode {
 
 /// For commands that end by themselves: they fail if the database does not tell the id of the
 /// system.
-async fn identified(servers: &Servers) -> model::error::Result<Cluster> {
-    let cluster = cluster(servers)?;
+async fn identified(servers: &Servers, declares: bool) -> model::error::Result<Cluster> {
+    let cluster = cluster(servers, declares)?;
     cluster.store.system_id().await?;
     Ok(cluster)
 }
 
-fn cluster(servers: &Servers) -> model::error::Result<Cluster> {
+/// Only `run` and `topology` declare queues, because that raises the number of partitions for good.
+fn cluster(servers: &Servers, declares: bool) -> model::error::Result<Cluster> {
     open_cluster(
         servers,
         ClusterSettings {
             number_block: NUMBER_BLOCK,
             replicas: 1,
-            declares: true,
+            declares,
         },
     )
 }

@@ -34,7 +34,7 @@ pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Res
     // The sampling rate has no effect: a worker never starts a trace, it only continues those of
     // traced requests.
     process::start_traces("chat-worker", servers, 1.0)?;
-    let cluster = crate::cluster(servers)?;
+    let cluster = crate::cluster(servers, true)?;
     let queues: Vec<_> = role.queues().iter().map(|queue| queue.name()).collect();
     let sends_webhooks = role.sends_webhooks();
     tracing::info!(?queues, sends_webhooks, admin = %admin_listener.local_addr()?, "consuming");

@@ -1,12 +1,11 @@
-//! Finds out how far workers have come, by looking at the first message of each queue.
+//! Reads the backlog from the head of each queue.
 
 use super::dead_letters::close;
 use super::message::first_command;
 use super::topology::{self, DEAD, SUSPECT};
 use super::{CONNECTION_WAIT, RabbitQueue};
 use lapin::Channel;
-use lapin::options::{BasicGetOptions, QueueDeclareOptions};
-use lapin::types::FieldTable;
+use lapin::options::BasicGetOptions;
 use model::Millis;
 use model::command::{Command, Queue};
 use model::error::Result;
@@ -20,6 +19,14 @@ const MAX_DEAD_LETTERS: u32 = 100;
 impl RabbitQueue {
     pub(super) async fn read_backlog(&self) -> Result<Backlog> {
         let channel = self.consuming_channel().await?;
+        // Commands would wait in queues that this process does not know.
+        let checking = async {
+            let connection = self.inner.publishing.clone().wait_for_connection().await;
+            topology::check_no_more_partitions(&connection, self.inner.partitions()).await
+        };
+        let checked = timeout(CONNECTION_WAIT, checking).await;
+        let checked = checked.map_err(|_| self.inner.unavailable("no answer".into()))?;
+        checked.map_err(|problem| self.inner.not_set_up(&problem))?;
         let of_index = [Queue::Indexing.name(), Queue::BulkIndexing.name()];
         let mut backlog = Backlog::default();
         let reading = async {
@@ -39,12 +46,7 @@ impl RabbitQueue {
 }
 
 async fn add_queue(backlog: &mut Backlog, channel: &Channel, name: &str) -> lapin::Result<()> {
-    let passive = QueueDeclareOptions {
-        passive: true,
-        ..QueueDeclareOptions::default()
-    };
-    let queue = channel.queue_declare(name.into(), passive, FieldTable::default());
-    let queue = queue.await?;
+    let queue = topology::declare_passively(channel, name).await?;
     let oldest = match (name, queue.message_count()) {
         (_, 0) => None,
         (DEAD, count @ ..=MAX_DEAD_LETTERS) => {
@@ -57,7 +59,8 @@ async fn add_queue(backlog: &mut Backlog, channel: &Channel, name: &str) -> lapi
             }
             None
         }
-        // A look counts as a delivery. Suspects have few, and without workers they would add up.
+        // Reading the head counts as a delivery. That would use up the low delivery limit of a
+        // suspect, and in time that of any message in a queue without consumers.
         (DEAD | SUSPECT, _) => Some(UNKNOWN),
         _ if queue.consumer_count() == 0 => Some(UNKNOWN),
         _ => {

@@ -140,35 +140,48 @@ pub(super) async fn declare(
     if let Some(limits) = limits.journal {
         declare_journal(connection, limits, passive).await?;
     }
-    if !passive && limits.partitions < Partitions::MAX {
+    if !passive {
         check_no_more_partitions(connection, limits.partitions).await?;
     }
     Ok(())
 }
 
 /// No worker would consume the queues of further partitions.
-async fn check_no_more_partitions(
+pub(super) async fn check_no_more_partitions(
     connection: &Connection,
     partitions: Partitions,
 ) -> Result<(), TopologyProblem> {
-    let count = partitions.count();
-    let ([next, _], channel) = (message_queues(count), channel(connection).await?);
+    let (count, mut existing) = (partitions.count(), partitions.count());
+    while existing < Partitions::MAX.count() {
+        let ([next, _], channel) = (message_queues(existing), channel(connection).await?);
+        let found = declare_passively(&channel, next).await;
+        close(&channel).await;
+        match found.map_err(|error| problem("queue", next, &error)) {
+            Ok(_) => existing *= 2,
+            Err(TopologyProblem::Missing(_)) => break,
+            Err(other) => return Err(other),
+        }
+    }
+    if existing == count {
+        return Ok(());
+    }
+    Err(TopologyProblem::Different(format!(
+        "CHAT_PARTITIONS is {count}, but there are queues for {existing}: the number of partitions can only be raised, so set it to {existing}"
+    )))
+}
+
+/// Fails, and closes the channel, if the queue does not exist.
+pub(super) async fn declare_passively(
+    channel: &Channel,
+    name: &str,
+) -> lapin::Result<lapin::Queue> {
     let passive = QueueDeclareOptions {
         passive: true,
         ..QueueDeclareOptions::default()
     };
-    let found = channel
-        .queue_declare(next.into(), passive, FieldTable::default())
-        .await;
-    close(&channel).await;
-    match found.map_err(|error| problem("queue", next, &error)) {
-        Ok(_) => Err(TopologyProblem::Different(format!(
-            "CHAT_PARTITIONS is {count}, but the queue {next} exists: the number of partitions can only be raised, so set it to at least {}",
-            2 * count
-        ))),
-        Err(TopologyProblem::Missing(_)) => Ok(()),
-        Err(other) => Err(other),
-    }
+    channel
+        .queue_declare(name.into(), passive, FieldTable::default())
+        .await
 }
 
 /// The stream has an exchange of its own, without an alternate one: an entry that does not reach

@@ -33,9 +33,9 @@ fn message_of(app: i64, n: u32) -> Envelope {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_partition_delivers_its_applications_and_their_number_cannot_be_lowered() {
     in_virtual_host(|host| async move {
-        let queue = open(&host, 2);
+        let queue = open(&host, 4);
         wait_until_ready(&queue).await;
-        for (app, n) in [(7, 1), (4, 2)] {
+        for (app, n) in [(5, 1), (4, 2)] {
             publish(&queue, message_of(app, n)).await.unwrap();
         }
         for (partition, n) in [(0, 2), (1, 1)] {
@@ -43,7 +43,9 @@ async fn each_partition_delivers_its_applications_and_their_number_cannot_be_low
             assert_eq!(number_of(&next_delivery(&mut *deliveries).await), n);
         }
         let refused = open(&host, 1).declare().await.unwrap_err().to_string();
-        assert!(refused.contains("can only be raised"), "{refused}");
+        assert!(refused.contains("set it to 4"), "{refused}");
+        let unknown = open(&host, 2).backlog().await.unwrap_err().to_string();
+        assert!(unknown.contains("set it to 4"), "{unknown}");
     })
     .await;
 }
