@@ -4,8 +4,8 @@ use futures::FutureExt;
 use ports::{Deliveries, Delivery};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchLimits {
@@ -25,25 +25,34 @@ pub struct BatchLimits {
 }
 
 /// Lets `BatchLimits::max_concurrent` batches of all partitions of a queue be stored at the same
-/// time, first come, first served. The others grow meanwhile. Clones share the turns.
+/// time, first come, first served. The others grow meanwhile. Clones share the permits.
 #[derive(Clone)]
 #[expect(
     clippy::disallowed_types,
     reason = "only partitions share it, and each waits with one batch"
 )]
-pub struct Turns(Arc<tokio::sync::Semaphore>);
+pub struct StorePermits(Arc<tokio::sync::Semaphore>);
 
-impl Turns {
+impl StorePermits {
     #[expect(clippy::disallowed_types, reason = "see the type")]
     pub fn new(limits: BatchLimits) -> Self {
         Self(Arc::new(tokio::sync::Semaphore::new(limits.max_concurrent)))
     }
 
-    pub async fn wait(&self) -> OwnedSemaphorePermit {
-        let turn = self.0.clone().acquire_owned().await;
-        turn.expect("the semaphore is never closed")
+    /// The permit ends when it is dropped, or after `MAX_PERMIT_TIME`.
+    pub async fn acquire(&self) -> StorePermit {
+        let permit = self.0.clone().acquire_owned().await;
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            tokio::time::sleep(MAX_PERMIT_TIME).await;
+            drop(permit);
+        }))
     }
 }
+
+pub type StorePermit = AbortOnDropHandle<()>;
+
+/// So that partitions which wait for a lock or for their shard do not stop the others.
+const MAX_PERMIT_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub struct Batch {
@@ -82,7 +91,7 @@ pub struct BatchStats {
 /// Fills `batch`, which stays empty only if the deliveries have ended. If the future is dropped,
 /// `batch` keeps what it already contains.
 ///
-/// Clients would otherwise split into two groups that take turns forever, in batches of half the
+/// Clients would otherwise split into two groups that take permits forever, in batches of half the
 /// size: one group waits while the other is answered. So this function waits until the batch is as
 /// large as the waiting deliveries and the previous batch together, but for at most a quarter of
 /// the time that the previous batch took. A single client never waits.
@@ -301,5 +310,19 @@ pub(crate) mod tests {
             duration: Duration::from_millis(4),
         };
         assert_eq!(collected(2, 0, quick).await, 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_batch_that_hangs_keeps_its_permit_for_two_seconds() {
+        let permits = StorePermits::new(BatchLimits {
+            max_concurrent: 1,
+            ..LIMITS
+        });
+        let start = tokio::time::Instant::now();
+        drop(permits.acquire().await);
+        let _hanging = permits.acquire().await;
+        assert_eq!(start.elapsed(), Duration::ZERO);
+        permits.acquire().await;
+        assert_eq!(start.elapsed(), MAX_PERMIT_TIME);
     }
 }

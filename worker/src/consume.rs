@@ -4,7 +4,7 @@
 //! A delivery is acknowledged only after its effect is committed, and its entry of the journal and
 //! its index command are confirmed.
 
-use crate::batch::{self, Batch, BatchLimits, BatchStats, Turns};
+use crate::batch::{self, Batch, BatchLimits, BatchStats, StorePermit, StorePermits};
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use telemetry::{metrics, traces};
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -36,13 +36,13 @@ const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .without_max_times();
 
 /// Consumes until `stop`, then finishes everything already delivered. `queue` is the name in logs
-/// and metrics. The partitions of a queue share `turns`.
+/// and metrics. The partitions of a queue share `permits`.
 pub async fn consume(
     ports: WorkerPorts,
     queue: Queue,
     mut deliveries: Box<dyn Deliveries>,
     limits: BatchLimits,
-    turns: Turns,
+    permits: StorePermits,
     stop: CancellationToken,
 ) {
     let mut pauses = PAUSES.build();
@@ -60,16 +60,16 @@ pub async fn consume(
             } else {
                 batch::collect_full(&mut *deliveries, limits, &mut batch).await;
             }
-            let turn = turns.wait().await;
+            let permit = permits.acquire().await;
             batch::take_waiting(&mut *deliveries, limits, &mut batch);
-            turn
+            permit
         };
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            turn = collecting, if may_start => {
+            permit = collecting, if may_start => {
                 let batch = std::mem::take(&mut batch).deliveries;
-                in_progress.push(process_batch(&ports, queue, &rate, batch, storing.begin(turn)));
+                in_progress.push(process_batch(&ports, queue, &rate, batch, storing.begin(permit)));
             }
             () = storing.ended.notified() => {}
             Some(processed) = in_progress.next() => {
@@ -92,7 +92,7 @@ pub async fn consume(
             return;
         }
         let batch = std::mem::take(&mut batch).deliveries;
-        let begun = storing.begin(turns.wait().await);
+        let begun = storing.begin(permits.acquire().await);
         let processed = process_batch(&ports, queue, &rate, batch, begun).await;
         if !processed.pause(queue, &mut pauses).is_zero() {
             // A backend is unavailable, so the remaining deliveries would fail as well. They stay
@@ -111,18 +111,18 @@ struct Storing {
 }
 
 impl Storing {
-    fn begin(&self, turn: OwnedSemaphorePermit) -> StoringBatch<'_> {
+    fn begin(&self, permit: StorePermit) -> StoringBatch<'_> {
         self.batches.fetch_add(1, Ordering::Relaxed);
         StoringBatch {
             storing: self,
-            _turn: turn,
+            _permit: permit,
         }
     }
 }
 
 struct StoringBatch<'a> {
     storing: &'a Storing,
-    _turn: OwnedSemaphorePermit,
+    _permit: StorePermit,
 }
 
 impl Drop for StoringBatch<'_> {

@@ -1,7 +1,7 @@
 //! Starts all tasks of a worker in one process, and stops them in order.
 
 use crate::alternating::AlternatingDeliveries;
-use crate::batch::{BatchLimits, Turns};
+use crate::batch::{BatchLimits, StorePermits};
 use crate::consume::consume;
 use crate::journal::check_journal;
 use crate::supervise::supervise;
@@ -107,7 +107,7 @@ pub async fn start(
             queue,
             both,
             INDEX_BATCH,
-            Turns::new(INDEX_BATCH),
+            StorePermits::new(INDEX_BATCH),
             stop,
         )
     });
@@ -160,12 +160,12 @@ fn spawn_consumers(
         Queue::Messages => ports.subscriber.partitions(),
         _ => Partitions::ONE,
     };
-    let turns = Turns::new(limits);
+    let permits = StorePermits::new(limits);
     let spawn = |partition| {
-        let turns = turns.clone();
+        let permits = permits.clone();
         spawn_task(queue.name(), ports, stop, move |ports, stop| {
             let deliveries = ports.subscriber.consume(queue, partition);
-            consume(ports, queue, deliveries, limits, turns.clone(), stop)
+            consume(ports, queue, deliveries, limits, permits.clone(), stop)
         })
     };
     partitions.all().map(spawn).collect()

@@ -18,9 +18,9 @@ const MAX_REQUESTS: usize = 128;
 /// A larger request is processed alone.
 const MAX_BYTES: usize = 64 * 1024;
 
-/// After this time a batch no longer counts for `Turns`, so that one queue that hangs does not
+/// After this time a batch no longer counts for `BatchPermits`, so that one queue that hangs does not
 /// delay the others.
-const MAX_TURN: Duration = Duration::from_millis(10);
+const MAX_PERMIT_TIME: Duration = Duration::from_millis(10);
 
 /// Processes requests in batches. Clones share the batches.
 pub(crate) struct Batcher<Q, R>(Arc<Shared<Q, R>>);
@@ -28,16 +28,16 @@ pub(crate) struct Batcher<Q, R>(Arc<Shared<Q, R>>);
 struct Shared<Q, R> {
     process: Box<dyn Fn(Vec<Q>) -> BoxFuture<'static, Vec<R>> + Send + Sync>,
     queue: Mutex<Queue<Q, R>>,
-    turns: Option<Turns>,
+    permits: Option<BatchPermits>,
 }
 
 /// Lets only `MAX_CONCURRENT` batches of several batchers start at a time, so that the others grow
 /// meanwhile. Otherwise the same load would be spread over many small batches.
 #[derive(Clone)]
 #[expect(clippy::disallowed_types, reason = "no callers share this semaphore")]
-pub(crate) struct Turns(Arc<tokio::sync::Semaphore>);
+pub(crate) struct BatchPermits(Arc<tokio::sync::Semaphore>);
 
-impl Default for Turns {
+impl Default for BatchPermits {
     #[expect(clippy::disallowed_types, reason = "no callers share this semaphore")]
     fn default() -> Self {
         Self(Arc::new(tokio::sync::Semaphore::new(MAX_CONCURRENT)))
@@ -69,19 +69,19 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
     where
         F: Future<Output = Vec<R>> + Send + 'static,
     {
-        Self::with_turns(None, process)
+        Self::with_permits(None, process)
     }
 
     /// The same for one of several batchers that share a server.
-    pub(crate) fn with_turns<F>(
-        turns: Option<Turns>,
+    pub(crate) fn with_permits<F>(
+        permits: Option<BatchPermits>,
         process: impl Fn(Vec<Q>) -> F + Send + Sync + 'static,
     ) -> Self
     where
         F: Future<Output = Vec<R>> + Send + 'static,
     {
         Self(Arc::new(Shared {
-            turns,
+            permits,
             process: Box::new(move |requests| process(requests).boxed()),
             queue: Mutex::new(Queue {
                 waiting: VecDeque::new(),
@@ -112,8 +112,8 @@ async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
         // Tasks that are ready to run may submit requests too. Otherwise the first one would get a
         // batch of its own.
         yield_now().await;
-        let turn = match &shared.turns {
-            Some(Turns(turns)) => turns.acquire().await.ok(),
+        let permit = match &shared.permits {
+            Some(BatchPermits(permits)) => permits.acquire().await.ok(),
             None => None,
         };
         let Some(batch) = shared.next_batch() else {
@@ -127,8 +127,8 @@ async fn run<Q, R>(shared: Arc<Shared<Q, R>>) {
         let mut processing = std::pin::pin!(processing.catch_unwind());
         let results = tokio::select! {
             results = &mut processing => results,
-            () = async { tokio::time::sleep(MAX_TURN).await }, if turn.is_some() => {
-                drop(turn);
+            () = async { tokio::time::sleep(MAX_PERMIT_TIME).await }, if permit.is_some() => {
+                drop(permit);
                 processing.await
             }
         };
@@ -298,19 +298,20 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn batchers_take_turns_and_one_that_hangs_loses_its_turn() {
-        let (turns, start) = (Turns::default(), tokio::time::Instant::now());
+        let (permits, start) = (BatchPermits::default(), tokio::time::Instant::now());
         let submit = |hangs| {
-            let batcher = Batcher::with_turns(Some(turns.clone()), move |_: Vec<()>| async move {
-                if hangs {
-                    std::future::pending::<()>().await;
-                }
-                vec![start.elapsed()]
-            });
+            let batcher =
+                Batcher::with_permits(Some(permits.clone()), move |_: Vec<()>| async move {
+                    if hangs {
+                        std::future::pending::<()>().await;
+                    }
+                    vec![start.elapsed()]
+                });
             tokio::spawn(async move { batcher.submit((), 0).await })
         };
         let _hanging = [true; MAX_CONCURRENT].map(submit);
         tokio::time::sleep(Duration::from_millis(1)).await;
-        assert_eq!(submit(false).await.unwrap(), Some(MAX_TURN));
+        assert_eq!(submit(false).await.unwrap(), Some(MAX_PERMIT_TIME));
     }
 
     #[tokio::test]

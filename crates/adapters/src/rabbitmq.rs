@@ -28,7 +28,7 @@ mod topology_check;
 
 pub use dead_letters::{DeadLetter, DeadLetterFilter};
 
-use crate::batcher::{Batcher, Turns};
+use crate::batcher::{BatchPermits, Batcher};
 use crate::identity::Identity;
 use admission::Pool;
 use async_trait::async_trait;
@@ -127,8 +127,9 @@ impl RabbitQueue {
         );
         let channels = Arc::new(Channels::new(publishing.clone(), topology.clone()));
         let queues = topology::queues(settings.partitions).into_iter();
-        let turns = Turns::default();
-        let batchers = queues.map(|queue| (queue, batcher(queue, channels.clone(), turns.clone())));
+        let permits = BatchPermits::default();
+        let batchers =
+            queues.map(|queue| (queue, batcher(queue, channels.clone(), permits.clone())));
         let inner = Inner {
             broker,
             batchers: batchers.collect(),

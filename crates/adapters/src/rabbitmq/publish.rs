@@ -10,7 +10,7 @@ use super::stall_detector::StallDetector;
 use super::topology::{COMMANDS, TopologyProblem, queues_of};
 use super::topology_check::{TopologyCheck, TopologyState};
 use super::{Inner, RabbitQueue};
-use crate::batcher::{Batcher, Turns};
+use crate::batcher::{BatchPermits, Batcher};
 use admission::Permit;
 use async_trait::async_trait;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
@@ -128,9 +128,9 @@ impl Inner {
 pub(super) fn batcher(
     queue: &'static str,
     channels: Arc<Channels>,
-    turns: Turns,
+    permits: BatchPermits,
 ) -> Batcher<Vec<u8>, PublishOutcome> {
-    Batcher::with_turns(Some(turns), move |commands: Vec<Vec<u8>>| {
+    Batcher::with_permits(Some(permits), move |commands: Vec<Vec<u8>>| {
         let channels = channels.clone();
         async move {
             let message = Outgoing::new(COMMANDS, queue, &commands);

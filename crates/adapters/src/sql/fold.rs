@@ -3,6 +3,7 @@
 use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES};
 use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
 use super::{SqlStore, Tx, purge_cursors, watermarks};
+use futures::{StreamExt, stream};
 use model::error::Result;
 use model::rows::{Count, CountKey};
 use model::{AppId, Scope};
@@ -10,24 +11,37 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Ledger rows deleted by one statement.
 const ROWS_PER_DELETE: usize = 512;
+/// Fewer than the smallest pool has connections.
+const CONCURRENT_FOLDS: usize = 3;
 const COUNT_KEY: &str = "kind = ? AND app_id = ? AND chat_number = ?";
 /// Bytes bound for one row of `counts`.
 const COUNT_BYTES: usize = 40;
 
 impl SqlStore {
-    /// Folds at most `limit` rows of the ledger, one partition after the other; returns how many.
+    /// Folds at most `limit` rows of the ledger; returns how many. The partitions get equal shares,
+    /// and those with more rows get what the others leave.
     pub(super) async fn fold_ledger(&self, limit: u32) -> Result<u32> {
         let sql = "SELECT DISTINCT app_id FROM count_ledger ORDER BY app_id LIMIT ?";
         let rows = self.fetch_all(sql, limit).await?;
         let apps = rows.iter().map(|row| ColumnReader::over(row).app());
         let apps: Vec<AppId> = apps.collect::<Result<_>>()?;
         let partitions = self.backend.partitions.split(apps, |app| *app);
-        let chunks: Vec<_> = partitions.into_values().flat_map(select_chunks).collect();
+        let mut open: Vec<_> = partitions.into_values().flat_map(select_chunks).collect();
         let mut left = limit;
-        for apps in chunks {
-            left -= self.write(async |tx| fold(tx, &apps, left).await).await?;
-            if left == 0 {
-                break;
+        while left > 0 && !open.is_empty() {
+            open.truncate(left as usize);
+            let share = left / u32::try_from(open.len()).expect("there are at most `left`");
+            let folds = stream::iter(open).map(|apps| async move {
+                let folded = self.write(async |tx| fold(tx, &apps, share).await).await;
+                folded.map(|rows| (apps, rows))
+            });
+            // An error in one partition does not stop the others.
+            let folded: Vec<_> = folds.buffer_unordered(CONCURRENT_FOLDS).collect().await;
+            open = Vec::new();
+            for result in folded {
+                let (apps, rows) = result?;
+                left -= rows;
+                open.extend((rows == share).then_some(apps));
             }
         }
         Ok(limit - left)

@@ -32,6 +32,26 @@ async fn each_job_reads_rows_in_proportion_to_what_has_changed() {
     }
 }
 
+#[tokio::test]
+async fn a_long_ledger_does_not_delay_the_fold_of_another_partition() {
+    let Some(database) = Database::with_own_tables(MYSQL).await else {
+        return;
+    };
+    let store = adapters::sql::open_mysql(&adapters::sql::MysqlSettings {
+        partitions: model::Partitions::DEFAULT,
+        ..database.settings()
+    });
+    let store = store.unwrap();
+    let rows = (0..100).map(|id| format!("({}, {id}, 1, 1, 1, 1)", if id == 0 { 15 } else { 8 }));
+    let rows = rows.collect::<Vec<_>>().join(", ");
+    database
+        .execute(&format!("INSERT INTO count_ledger VALUES {rows}"))
+        .await;
+    assert_eq!(ports::Upkeep::fold(&store, 10).await.unwrap(), 10);
+    let left = database.number("SELECT COUNT(*) FROM count_ledger WHERE app_id = 15");
+    assert_eq!(left.await, 0);
+}
+
 /// For each of `JOBS`. There are `idle` chats with a gap each, and as many applications that were
 /// removed. `changed` chats have ten new messages each; as many are in one chat that is deleted.
 async fn rows_read(idle: u64, changed: u64) -> Option<Vec<i64>> {

@@ -20,7 +20,7 @@ use std::time::Duration;
 /// A transaction ends with the row that reaches this size.
 const TRANSACTION_BYTES: usize = 1 << 20;
 /// Rows of an interrupted copy that one transaction removes.
-const REMOVED_ROWS: u32 = 5_000;
+const ROWS_PER_DELETE: u32 = 5_000;
 
 impl SqlStore {
     /// Copies all applications of the database `file`, which no process may use, into this one,
@@ -35,17 +35,14 @@ impl SqlStore {
         self.schema_ready().await?;
         let (mut source, is_backup) = open(file).await?;
         if self.first_app_in("applications").await?.is_some() {
-            let fix = "copy into a new database";
+            let fix =
+                "if an earlier copy has brought them, it is complete; otherwise use a new database";
             let problem = InvalidValue::new("has applications already", fix);
             return Err(Error::invalid("database", problem));
         }
         self.update_one("DELETE FROM restores", ()).await?;
-        for (table, _) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
-            while let Some(app) = self.first_app_in(table).await? {
-                let sql = format!("DELETE FROM {table} WHERE app_id = ? LIMIT ?");
-                self.update_one(sql, (app, REMOVED_ROWS)).await?;
-            }
-        }
+        // Upkeep may still work on the rows of an interrupted copy, and add some to other tables.
+        while self.empty_tables().await? {}
         let tables = TABLES_OF_AN_APPLICATION.map(|(table, _)| table);
         for table in ["restores"].into_iter().chain(tables) {
             self.copy_table(&mut source, table, TRANSACTION_BYTES, progress)
@@ -58,6 +55,19 @@ impl SqlStore {
         self.copy_table(&mut source, "applications", usize::MAX, progress)
             .await?;
         source.close().await.map_err(cannot_read)
+    }
+
+    /// Returns whether there were rows.
+    async fn empty_tables(&self) -> Result<bool> {
+        let mut had_rows = false;
+        for (table, _) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
+            while let Some(app) = self.first_app_in(table).await? {
+                let sql = format!("DELETE FROM {table} WHERE app_id = ? LIMIT ?");
+                self.update_one(sql, (app, ROWS_PER_DELETE)).await?;
+                had_rows = true;
+            }
+        }
+        Ok(had_rows)
     }
 
     async fn first_app_in(&self, table: &str) -> Result<Option<i64>> {
@@ -110,7 +120,8 @@ impl SqlStore {
 
 /// Locks the file until the connection is closed. Also returns whether it is a backup.
 async fn open(file: &Path) -> Result<(SqliteConnection, bool)> {
-    let invalid = |problem: String, fix| Error::invalid("FILE", InvalidValue::new(problem, fix));
+    let invalid =
+        |problem: String, fix| Error::invalid("the file", InvalidValue::new(problem, fix));
     let opening = async {
         let options = options(file).locking_mode(SqliteLockingMode::Exclusive);
         let mut source = SqliteConnection::connect_with(&options).await?;
