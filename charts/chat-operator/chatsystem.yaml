@@ -1335,7 +1335,7 @@ spec:
                     type: object
                 type: object
               mysql:
-                description: "The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later."
+                description: "The database: MySQL 8.0.17 or later, MariaDB 10.6 or later, or Vitess."
                 properties:
                   migrationDeadlineSeconds:
                     default: 86400
@@ -1772,7 +1772,7 @@ spec:
                 type: object
               partitions:
                 default: 8
-                description: "Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4, 8, 16, 32 or 64. Can only be raised."
+                description: "The number of partitions: groups of applications that have their own queues and are stored in parallel. 1, 2, 4, 8, 16, 32 or 64. Can only be raised."
                 format: int32
                 type: integer
                 x-kubernetes-validations:

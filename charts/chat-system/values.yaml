@@ -18,7 +18,7 @@ dataPrefix: chat
 numbering:
   # Redis (fast) or MySQL (one write per number, works without Redis). Cannot be changed later.
   mode: Redis
-# Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4 .. 64. Can only be raised.
+# The number of partitions: groups of applications that have their own queues and are stored in parallel. 1, 2, 4 .. 64. Can only be raised.
 partitions: 8
 # Keeps stored commands in RabbitMQ, so that messages come back that the database loses in a failover or a restore. maxAgeSeconds
 # must exceed the time between two backups. maxSize, in Mi or Gi, is disk space on each node of RabbitMQ. To change them later,

@@ -235,7 +235,7 @@ CREATE TABLE IF NOT EXISTS gap_watermarks (
     KEY gap_watermarks_by_time (seen_at, app_id, kind, chat_number)
 ) ENGINE = InnoDB;
 
--- The key of the row after which a job continues that reads a table page by page, one page in each pass.
+-- The position of each sweep: the key of the last row that it has read.
 CREATE TABLE IF NOT EXISTS sweeps (
     job VARCHAR(32) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
     position VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,

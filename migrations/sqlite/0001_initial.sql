@@ -230,7 +230,7 @@ CREATE TABLE gap_watermarks (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX gap_watermarks_by_time ON gap_watermarks (seen_at, app_id, kind, chat_number);
 
--- The key of the row after which a job continues that reads a table page by page, one page in each pass.
+-- The position of each sweep: the key of the last row that it has read.
 CREATE TABLE sweeps (
     job TEXT NOT NULL,
     position TEXT NOT NULL,

@@ -164,7 +164,7 @@ pub struct ChatSystemSpec {
     /// How numbers are allocated.
     #[serde(default)]
     pub numbering: Numbering,
-    /// Groups of applications with queues of their own, which workers store at the same time: 1, 2, 4, 8, 16, 32 or 64. Can only be raised.
+    /// The number of partitions: groups of applications that have their own queues and are stored in parallel. 1, 2, 4, 8, 16, 32 or 64. Can only be raised.
     #[serde(default = "partitions")]
     #[x_kube(validation = Rule::new("self in [1, 2, 4, 8, 16, 32, 64]").message("partitions must be 1, 2, 4, 8, 16, 32 or 64"))]
     #[x_kube(validation = Rule::new("self >= oldSelf").message("partitions cannot be lowered: no worker would consume the other queues"))]
@@ -172,7 +172,7 @@ pub struct ChatSystemSpec {
     /// The journal, from which messages come back that the database loses in a failover or a restore.
     #[serde(default)]
     pub journal: Journal,
-    /// The database: MySQL 8.0.17 or later, or MariaDB 10.6 or later.
+    /// The database: MySQL 8.0.17 or later, MariaDB 10.6 or later, or Vitess.
     pub mysql: Mysql,
     /// Redis 7 or later, or Valkey.
     pub redis: Redis,

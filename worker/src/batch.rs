@@ -42,14 +42,19 @@ impl StorePermits {
     /// The permit ends when it is dropped, or after `MAX_PERMIT_TIME`.
     pub async fn acquire(&self) -> StorePermit {
         let permit = self.0.clone().acquire_owned().await;
-        AbortOnDropHandle::new(tokio::spawn(async move {
+        let holding = tokio::spawn(async move {
             tokio::time::sleep(MAX_PERMIT_TIME).await;
             drop(permit);
-        }))
+        });
+        StorePermit {
+            _holding: AbortOnDropHandle::new(holding),
+        }
     }
 }
 
-pub type StorePermit = AbortOnDropHandle<()>;
+pub struct StorePermit {
+    _holding: AbortOnDropHandle<()>,
+}
 
 /// So that partitions which wait for a lock or for their shard do not stop the others.
 const MAX_PERMIT_TIME: Duration = Duration::from_secs(2);
@@ -91,7 +96,7 @@ pub struct BatchStats {
 /// Fills `batch`, which stays empty only if the deliveries have ended. If the future is dropped,
 /// `batch` keeps what it already contains.
 ///
-/// Clients would otherwise split into two groups that take permits forever, in batches of half the
+/// Clients would otherwise split into two groups that take turns forever, in batches of half the
 /// size: one group waits while the other is answered. So this function waits until the batch is as
 /// large as the waiting deliveries and the previous batch together, but for at most a quarter of
 /// the time that the previous batch took. A single client never waits.
@@ -314,10 +319,7 @@ pub(crate) mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_batch_that_hangs_keeps_its_permit_for_two_seconds() {
-        let permits = StorePermits::new(BatchLimits {
-            max_concurrent: 1,
-            ..LIMITS
-        });
+        let permits = StorePermits::new(LIMITS);
         let start = tokio::time::Instant::now();
         drop(permits.acquire().await);
         let _hanging = permits.acquire().await;

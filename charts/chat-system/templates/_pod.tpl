@@ -190,7 +190,7 @@ Secret, `path` is a directory with the parts of a URL.
 {{- $signing := $values.api.auth.signingKeySecretRef | default (dict "name" (printf "%s-signing-key" .release) "key" "key") }}
 {{- $all = append $all (dict "variable" "CHAT_SIGNING_KEY_FILE" "path" "signing-key" "ref" $signing) }}
 {{- end }}
-{{- if has .component (list "reconcile" "worker-messages") }}
+{{- if eq .component "worker-messages" }}
 {{- $all = append $all (dict "variable" "CHAT_RABBITMQ_MANAGEMENT_URL_FILE" "path" "rabbitmq-management-url" "ref" $values.rabbitmq.managementURLSecretRef) }}
 {{- end }}
 {{- range $server := list "mysql" "redis" "rabbitmq" "elasticsearch" }}

@@ -18,8 +18,8 @@ const MAX_REQUESTS: usize = 128;
 /// A larger request is processed alone.
 const MAX_BYTES: usize = 64 * 1024;
 
-/// After this time a batch no longer counts for `BatchPermits`, so that one queue that hangs does not
-/// delay the others.
+/// After this time a batch no longer counts for `BatchPermits`, so that one queue that hangs does
+/// not delay the others.
 const MAX_PERMIT_TIME: Duration = Duration::from_millis(10);
 
 /// Processes requests in batches. Clones share the batches.

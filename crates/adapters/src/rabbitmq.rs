@@ -34,7 +34,7 @@ use admission::Pool;
 use async_trait::async_trait;
 use connection::{Broker, Link};
 use deliveries::{Commands, Isolation};
-use fair_rate::FairRate;
+use fair_rate::PublishRate;
 use management::Management;
 use model::command::Queue;
 use model::endpoint::{Endpoint, JournalLimits};
@@ -91,7 +91,7 @@ struct Inner {
     channels: Arc<Channels>,
     /// By the name of the queue. Commands that wait at the same time are published as one message.
     batchers: HashMap<&'static str, Batcher<Vec<u8>, PublishOutcome>>,
-    fair_rate: FairRate,
+    fair_rate: PublishRate,
     slots: Pool,
     /// Made with the first consumer.
     consuming: OnceLock<Link>,
@@ -133,7 +133,7 @@ impl RabbitQueue {
         let inner = Inner {
             broker,
             batchers: batchers.collect(),
-            fair_rate: FairRate::default(),
+            fair_rate: PublishRate::default(),
             slots: Pool::new(PoolKind::Commands, SLOTS),
             channels,
             publishing,

@@ -6,7 +6,7 @@
 //! SELECT or a `Conflict` shows which rows exist.
 //!
 //! For Vitess, every statement about an application names its `app_id`. A statement that locks rows
-//! stays within one partition, because no shard would notice a deadlock with another one. A
+//! of applications stays within one partition, because no shard detects a deadlock across shards. A
 //! subquery that has to read the same snapshot takes `app_id` from the outer query.
 
 mod applications;

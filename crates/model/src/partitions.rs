@@ -54,7 +54,7 @@ impl AppId {
     /// An id like this one, in a partition that depends only on the idempotency key. Applications
     /// with the same key are then on the same shard, which can refuse the second one.
     #[must_use]
-    pub fn for_key(self, key: &str) -> Self {
+    pub fn for_idempotency_key(self, key: &str) -> Self {
         let count = i64::from(Partitions::MAX.0);
         let sum: i64 = key.bytes().map(i64::from).sum();
         Self::from_stored(self.get() - self.get() % count + sum % count)
@@ -79,7 +79,8 @@ mod tests {
 
     #[test]
     fn applications_with_the_same_key_are_in_the_same_partition() {
-        let [one, other] = [1_000, i64::MAX].map(|id| AppId::from_stored(id).for_key("key"));
+        let [one, other] =
+            [1_000, i64::MAX].map(|id| AppId::from_stored(id).for_idempotency_key("key"));
         assert_ne!(one, other);
         assert_eq!(Partitions::MAX.of(one), Partitions::MAX.of(other));
     }

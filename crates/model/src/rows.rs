@@ -5,8 +5,8 @@
 //! counted. A deleted row loses its content, author and metadata, but keeps its number, uid,
 //! fingerprint, revisions and times forever.
 //!
-//! An *alias* is a row for a second number of a message, assigned to a retried create. It has no
-//! uid and names the number under which the message is stored, in the same chat.
+//! An *alias* is a row for a second number of a message, assigned to a retried or late create. It
+//! has no uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
     AppId, Author, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,

@@ -65,7 +65,9 @@ impl Ops {
             let (record, secret) = new_key(Access::Write, None, clock::now());
             let app = AppId::from_random(clock::random_u64());
             let new = NewApplication {
-                app: idem_key.as_ref().map_or(app, |(key, _)| app.for_key(key)),
+                app: idem_key
+                    .as_ref()
+                    .map_or(app, |(key, _)| app.for_idempotency_key(key)),
                 token: Token::from_random(clock::random_bytes()),
                 name: name.clone(),
                 idem_salt: clock::random_bytes(),

@@ -6,8 +6,8 @@
 //! have received everything that was accepted up to a grace period after it. A worker may still
 //! hold such a create. It is then `late`, and is stored under a new number.
 //!
-//! A pass looks only at scopes that have changed. A number that was never stored changes nothing if
-//! no message follows it, so each pass also looks at one page of all scopes.
+//! A pass looks at the scopes that have new rows. A lost number at the end of a scope adds no row,
+//! so each pass also sweeps one page of all scopes.
 
 use crate::budget::repeat_within;
 use crate::counts::KEEP_KEYS_MS;
@@ -32,8 +32,8 @@ const NUMBERS_PER_PAGE: u32 = 10_000;
 /// How many scopes and how many gaps a pass looks at, although they have not changed.
 pub const SWEPT_ROWS: u32 = 5_000;
 
-/// Lets the worker check whether the number of a create has become a gap, if it is old enough for
-/// that. Half of the grace period is left for its transaction, and for clocks that differ.
+/// Flags a create as late once half of the grace period has passed. The other half is left for its
+/// transaction, and for clocks that differ.
 pub fn flag_if_late(command: &mut Command, now: Millis) {
     if let Command::CreateMessage(create) = command {
         create.late |= create.accepted_at.plus(GRACE_MS / 2) < now;
@@ -50,7 +50,7 @@ pub async fn run_pass(
     budget: Duration,
 ) -> Result<u64> {
     let explained = explain_marked(ledger, subscriber, now, budget).await?;
-    repeat_within(budget, || mark_changed(ledger, numbers, now)).await?;
+    repeat_within(budget, || mark_changed_scopes(ledger, numbers, now)).await?;
     let idle = retry(|| ledger.sweep(SWEPT_ROWS)).await?;
     let last = last_assigned(numbers, &idle).await?.into_iter().zip(&idle);
     let unexplained = last.filter(|((_, last), watermark)| *last > watermark.explained);
@@ -77,7 +77,11 @@ async fn explain_marked(
         return Ok(0);
     }
     let backlog = subscriber.backlog().await?;
-    let through = backlog.oldest.unwrap_or(now).min(now).plus(-GRACE_MS);
+    let through = backlog
+        .oldest_accepted_at
+        .unwrap_or(now)
+        .min(now)
+        .plus(-GRACE_MS);
     let mut explanations = Explanations::for_ledger(ledger);
     let (mut after, mut started) = (None, None);
     while started.is_none_or(|started: Instant| started.elapsed() < budget) {
@@ -88,7 +92,9 @@ async fn explain_marked(
         after = Some(*last);
         for watermark in &scopes {
             if let Some((seen, _)) = watermark.seen
-                && !backlog.dead_letters.contains(&watermark.scope.app())
+                && !backlog
+                    .apps_with_dead_letters
+                    .contains(&watermark.scope.app())
             {
                 // Those that are left out must not use up the budget of each pass.
                 started.get_or_insert_with(Instant::now);
@@ -101,7 +107,7 @@ async fn explain_marked(
 }
 
 /// Marks one page of the scopes that have changed. `None` if that was the last one.
-async fn mark_changed(
+async fn mark_changed_scopes(
     ledger: &dyn Upkeep,
     numbers: &dyn Numbers,
     now: Millis,

@@ -80,7 +80,7 @@ pub enum ApplicationsStart {
 
 #[derive(Clone, Debug)]
 pub struct NewApplication {
-    /// With an `idem_key`, it comes from `AppId::for_key`.
+    /// With an `idem_key`, it comes from `AppId::for_idempotency_key`.
     pub app: AppId,
     pub token: Token,
     pub name: Name,

@@ -32,8 +32,8 @@ pub trait Numbers: Send + Sync {
     /// was.
     async fn last_assigned(&self, scope: Scope) -> Result<u64>;
     /// The same for many scopes, with few calls to a server. It may be lower while a block is being
-    /// reserved. `None`: every number that was reserved before this call may have been assigned, and
-    /// none of them will be assigned later.
+    /// reserved. `None`: every number that was reserved before this call may have been assigned,
+    /// and none of them will be assigned later.
     async fn last_assigned_in(&self, scopes: &[Scope]) -> Result<Vec<Option<u64>>> {
         let mut last = Vec::with_capacity(scopes.len());
         for scope in scopes {

@@ -40,11 +40,11 @@ pub trait Subscriber: Send + Sync {
 /// Confirmed commands that no worker has received yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// When the first command in any queue was accepted, at the earliest. 0 if that is not known;
+    /// When the oldest command at the head of a queue was accepted. 0 if that is not known;
     /// `None` if no command waits.
-    pub oldest: Option<Millis>,
+    pub oldest_accepted_at: Option<Millis>,
     /// The applications that have dead letters.
-    pub dead_letters: HashSet<AppId>,
+    pub apps_with_dead_letters: HashSet<AppId>,
 }
 
 #[async_trait]

@@ -1440,8 +1440,6 @@ spec:
               value: /etc/chatsystem/secrets/rabbitmq-url
             - name: CHAT_ELASTICSEARCH_URL_FILE
               value: /etc/chatsystem/secrets/elasticsearch-url
-            - name: CHAT_RABBITMQ_MANAGEMENT_URL_FILE
-              value: /etc/chatsystem/secrets/rabbitmq-management-url
             - name: CHAT_MYSQL_CA_FILE
               value: /etc/chatsystem/secrets/mysql-ca.pem
             - name: CHAT_LOG_FORMAT
@@ -1521,11 +1519,6 @@ spec:
                   - key: url
                     path: elasticsearch-url
                   name: acme-elasticsearch
-              - secret:
-                  items:
-                  - key: managementUrl
-                    path: rabbitmq-management-url
-                  name: acme-rabbitmq
               - secret:
                   items:
                   - key: ca.crt

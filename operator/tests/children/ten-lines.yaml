@@ -1109,8 +1109,6 @@ spec:
               value: /etc/chatsystem/secrets/rabbitmq-url
             - name: CHAT_ELASTICSEARCH_URL_FILE
               value: /etc/chatsystem/secrets/elasticsearch-url
-            - name: CHAT_RABBITMQ_MANAGEMENT_URL_FILE
-              value: /etc/chatsystem/secrets/rabbitmq-management-url
             envFrom:
             - configMapRef:
                 name: acme-config
@@ -1167,11 +1165,6 @@ spec:
                   - key: url
                     path: elasticsearch-url
                   name: acme-elasticsearch
-              - secret:
-                  items:
-                  - key: managementUrl
-                    path: rabbitmq-management-url
-                  name: acme-rabbitmq
   schedule: "* * * * *"
   startingDeadlineSeconds: 200
   successfulJobsHistoryLimit: 1

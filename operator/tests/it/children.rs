@@ -311,7 +311,10 @@ fn the_parts_of_a_url_are_mounted_as_a_directory() {
     let management = ["host", "username", "password"];
     let management = management.map(|part| format!("rabbitmq-management-url/{part}"));
     let both = [&broker[..], &management[..]].concat();
-    assert_eq!(paths(Component::Reconcile), both);
+    assert_eq!(
+        paths(Component::Worker(operator::crd::Role::Messages)),
+        both
+    );
 }
 
 #[test]

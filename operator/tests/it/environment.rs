@@ -257,8 +257,8 @@ fn a_secret_is_mounted_only_where_it_is_needed() {
         let signing_key = has("canary-canary-canary-canary-canary");
         assert_eq!(signing_key, admin_key, "{component:?}");
         let management = has("https://chat:canary@rabbitmq:15671");
-        let readers = [Component::Reconcile, Component::Worker(Role::Messages)];
-        assert_eq!(management, readers.contains(&component), "{component:?}");
+        let is_reader = component == Component::Worker(Role::Messages);
+        assert_eq!(management, is_reader, "{component:?}");
         let migration = has("mysql://migrate:canary@mysql/chat");
         assert_eq!(migration, component == Component::Migrate, "{component:?}");
         assert_eq!(

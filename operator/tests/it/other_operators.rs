@@ -83,7 +83,10 @@ fn key(name: &str, key: &str) -> SecretKey {
 
 #[test]
 fn the_programs_get_the_passwords_from_the_secrets_of_other_operators() {
-    let servers = servers(&sample(HIGH_AVAILABILITY), Component::Reconcile);
+    let servers = servers(
+        &sample(HIGH_AVAILABILITY),
+        Component::Worker(operator::crd::Role::Messages),
+    );
     let endpoints = [
         servers.mysql,
         servers.redis.unwrap(),

@@ -96,7 +96,7 @@ pub(crate) async fn an_idempotency_key_used_concurrently_creates_one_application
     let fingerprint = Fingerprint::of(&[b"same"]);
     let news: Vec<NewApplication> = (0..8)
         .map(|_| NewApplication {
-            app: new_application().app.for_key(&key),
+            app: new_application().app.for_idempotency_key(&key),
             idem_key: Some((key.clone(), fingerprint)),
             ..new_application()
         })

@@ -469,7 +469,7 @@ pub(crate) async fn numbers_are_explained_once_the_queues_are_a_grace_period_pas
     reserve(&tenant, scope, 10, None).await;
     tenant.create_messages(1, [2]).await;
     let since = |oldest| Backlog {
-        oldest: Some(NOW.plus(oldest)),
+        oldest_accepted_at: Some(NOW.plus(oldest)),
         ..Backlog::default()
     };
     run_pass_at(&store, scope, 3, NOW).await;
@@ -498,8 +498,8 @@ pub(crate) async fn a_dead_letter_holds_up_only_the_gaps_of_its_application(stor
         reserve(&held, scope, 10, None).await;
     }
     let backlog = Backlog {
-        oldest: None,
-        dead_letters: [held.app()].into(),
+        oldest_accepted_at: None,
+        apps_with_dead_letters: [held.app()].into(),
     };
     for now in [NOW, NOW.plus(GRACE_MS)] {
         run_pass_with(&store, &given, backlog.clone(), now).await;

@@ -1,4 +1,4 @@
-//! `chat-worker copy`: moves the data of a single process into the database of a cluster.
+//! `chat-worker copy`: copies the data of a single process into the database of a cluster.
 
 use adapters::{mysql_settings, sql};
 use anyhow::Result;

@@ -62,7 +62,7 @@ pub(crate) async fn migrate(servers: &Servers, arguments: MigrateArguments) -> R
 
 /// Redis and the index know what is omitted, such as a deleted chat, so they start again.
 async fn omit_after(servers: &Servers, until: Millis) -> Result<()> {
-    let cluster = crate::identified(servers).await?;
+    let cluster = crate::identified(servers, false).await?;
     let Some(ports) = &cluster.worker_ports.journal else {
         bail!("--replay-until needs the journal, but CHAT_JOURNAL is off");
     };

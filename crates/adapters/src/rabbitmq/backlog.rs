@@ -55,7 +55,7 @@ async fn add_queue(backlog: &mut Backlog, channel: &Channel, name: &str) -> lapi
                     .await?
                     .flatten()
                     .and_then(|it| it.app());
-                backlog.dead_letters.extend(app);
+                backlog.apps_with_dead_letters.extend(app);
             }
             None
         }
@@ -68,7 +68,7 @@ async fn add_queue(backlog: &mut Backlog, channel: &Channel, name: &str) -> lapi
             first.map(|first| first.as_ref().map_or(UNKNOWN, Command::accepted_at))
         }
     };
-    backlog.oldest = backlog.oldest.into_iter().chain(oldest).min();
+    backlog.oldest_accepted_at = backlog.oldest_accepted_at.into_iter().chain(oldest).min();
     Ok(())
 }
 

@@ -35,7 +35,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// The heartbeat interval. A connection on which nothing arrives for two intervals counts as lost.
 const HEARTBEAT_S: u16 = 5;
 /// lapin has buffers for 64 frames, which would be 8 MiB with the default of RabbitMQ.
-const FRAME_BYTES: u32 = 16 << 10;
+const FRAME_MAX_BYTES: u32 = 16 << 10;
 /// How often the status of the connection is checked, in case lapin reports no event when it is
 /// lost.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -178,7 +178,7 @@ fn parse(url: &str) -> Result<AMQPUri, String> {
         uri.vhost = "/".to_owned();
     }
     uri.query.heartbeat = Some(HEARTBEAT_S);
-    uri.query.frame_max.get_or_insert(FRAME_BYTES);
+    uri.query.frame_max.get_or_insert(FRAME_MAX_BYTES);
     Ok(uri)
 }
 

@@ -13,7 +13,7 @@ const APPLICATION_BYTES: usize = 96 << 10;
 
 /// Counts what this process has published in the current window.
 #[derive(Default)]
-pub(super) struct FairRate(Mutex<Window>);
+pub(super) struct PublishRate(Mutex<Window>);
 
 #[derive(Default)]
 struct Window {
@@ -21,7 +21,7 @@ struct Window {
     bytes: HashMap<AppId, usize>,
 }
 
-impl FairRate {
+impl PublishRate {
     /// Counts a command, and returns whether it is beyond the rate.
     pub(super) fn is_bulk(&self, app: AppId, bytes: usize, now: Instant) -> bool {
         let mut window = self.0.lock();
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn each_application_has_its_own_rate_in_each_window() {
-        let (rate, now) = (FairRate::default(), Instant::now());
+        let (rate, now) = (PublishRate::default(), Instant::now());
         let is_bulk = |app, now| rate.is_bulk(AppId::from_stored(app), APPLICATION_BYTES, now);
         let in_order = [(1, now), (1, now), (2, now), (1, now + WINDOW)];
         assert_eq!(

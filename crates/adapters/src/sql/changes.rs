@@ -30,7 +30,7 @@ pub(super) async fn log_changes(
                 *added = 0;
             }
         }
-        let or_add = (tx.dialect().or_update)("app_id", "last = last + NEW(last)");
+        let or_add = (tx.dialect().upsert_clause)("app_id", "last = last + NEW(last)");
         let sql = insert("feeds", &["app_id", "last"], apps.len()) + &or_add;
         tx.run(sql, &apps).await?;
         let apps: Vec<AppId> = apps.into_iter().map(|(app, _)| app).collect();

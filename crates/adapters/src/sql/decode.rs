@@ -19,7 +19,7 @@ pub(super) const KIND_MESSAGES: i64 = 1;
 pub(super) const KIND_TOTAL: i64 = 2;
 pub(super) const KIND_MEMBERS: i64 = 3;
 /// Only scopes have this kind.
-pub(super) const KIND_REVS: i64 = 2;
+pub(super) const SCOPE_KIND_REVS: i64 = 2;
 
 /// `m.app_id, m.chat_number, ..`
 pub(super) fn prefixed(prefix: &str, columns: &[&str]) -> String {
@@ -52,7 +52,7 @@ pub(super) fn scope_columns(scope: Scope) -> [i64; 3] {
     match scope {
         Scope::Chats(app) => [app.get(), KIND_CHATS, 0],
         Scope::Messages(chat) => [chat.app.get(), KIND_MESSAGES, chat.number.as_i64()],
-        Scope::Revs(chat) => [chat.app.get(), KIND_REVS, chat.number.as_i64()],
+        Scope::Revs(chat) => [chat.app.get(), SCOPE_KIND_REVS, chat.number.as_i64()],
     }
 }
 
@@ -202,7 +202,7 @@ impl<'r> ColumnReader<'r> {
         match (self.app()?, self.get()?, self.optional_number()?) {
             (app, KIND_CHATS, None) => Ok(Scope::Chats(app)),
             (app, KIND_MESSAGES, Some(chat)) => Ok(Scope::Messages(app.chat(chat))),
-            (app, KIND_REVS, Some(chat)) => Ok(Scope::Revs(app.chat(chat))),
+            (app, SCOPE_KIND_REVS, Some(chat)) => Ok(Scope::Revs(app.chat(chat))),
             _ => Err(damaged("a scope")),
         }
     }

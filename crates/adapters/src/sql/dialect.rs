@@ -25,7 +25,7 @@ pub(super) struct Dialect {
     /// Appended to an INSERT into a table with this primary key: makes the assignments in a row
     /// that exists. `NEW(column)` is the value that would have been inserted. In MySQL, an
     /// assignment sees the results of those before it.
-    pub(super) or_update: fn(primary_key: &str, assignments: &str) -> String,
+    pub(super) upsert_clause: fn(primary_key: &str, assignments: &str) -> String,
     /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter
     /// limits how many it deletes.
     pub(super) delete_some: fn(table: &str, primary_key: &str, condition: &str) -> String,

@@ -147,7 +147,7 @@ impl Connection {
     }
 
     /// Executes one or more statements without preparing them.
-    pub(super) async fn run_text(&mut self, sql: &'static str) -> sqlx::Result<()> {
+    pub(super) async fn run_unprepared(&mut self, sql: &'static str) -> sqlx::Result<()> {
         with_driver!(Self, self, conn => conn.execute(sql).await.map(drop))
     }
 

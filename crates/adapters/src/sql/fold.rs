@@ -82,7 +82,7 @@ async fn fold(tx: &mut Tx, apps: &[AppId], limit: u32) -> Result<u32> {
     for (app, ids) in ids {
         delete_entries(tx, app, &ids).await?;
     }
-    watermarks::mark_changed(tx, &with_new_rows).await?;
+    watermarks::flag_as_changed(tx, &with_new_rows).await?;
     let chats = with_new_rows.into_iter().filter_map(|scope| match scope {
         Scope::Messages(chat) => Some(chat),
         Scope::Chats(_) | Scope::Revs(_) => None,
@@ -95,7 +95,8 @@ async fn fold(tx: &mut Tx, apps: &[AppId], limit: u32) -> Result<u32> {
 pub(super) fn add_to_counts_sql(tx: &Tx, counts: usize) -> String {
     let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
     let add = "n = n + NEW(n), bytes = bytes + NEW(bytes)";
-    insert("counts", &columns, counts) + &(tx.dialect().or_update)("kind, app_id, chat_number", add)
+    insert("counts", &columns, counts)
+        + &(tx.dialect().upsert_clause)("kind, app_id, chat_number", add)
 }
 
 /// Adds to these counts, which are sorted by key, and thereby to the totals of their applications.

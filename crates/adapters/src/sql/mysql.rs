@@ -69,7 +69,7 @@ static MYSQL: Dialect = Dialect {
     by_uid: " FORCE INDEX (messages_by_uid)",
     join_in_order: "STRAIGHT_JOIN",
     // MariaDB does not support an alias for the new row, hence VALUES().
-    or_update: |_, assignments| {
+    upsert_clause: |_, assignments| {
         let assignments = assignments.replace("NEW(", "VALUES(");
         format!(" ON DUPLICATE KEY UPDATE {assignments}")
     },

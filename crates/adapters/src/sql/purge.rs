@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What one transaction purges: all of it is in the same partition.
 #[derive(Default)]
-struct Part {
+struct PartitionPurge {
     /// Live chats of deleted applications.
     orphans: BTreeSet<ChatKey>,
     messages: BTreeMap<ChatKey, Vec<Number>>,
@@ -31,7 +31,7 @@ impl SqlStore {
         now: Millis,
     ) -> Result<Purged> {
         let partition = |chat: ChatKey| self.backend.partitions.of(chat.app);
-        let mut parts: BTreeMap<u32, Part> = BTreeMap::new();
+        let mut parts: BTreeMap<u32, PartitionPurge> = BTreeMap::new();
         let requested = u32::try_from(next.messages.len()).unwrap_or(limit);
         for chat in self.orphans(limit.saturating_sub(requested)).await? {
             parts
@@ -74,7 +74,7 @@ impl SqlStore {
     }
 }
 
-async fn purge(tx: &mut Tx, part: Part, now: Millis) -> Result<Purged> {
+async fn purge(tx: &mut Tx, part: PartitionPurge, now: Millis) -> Result<Purged> {
     let mut purged = Purged {
         rows: purge_chats(tx, part.orphans, now).await?,
         messages: Vec::new(),

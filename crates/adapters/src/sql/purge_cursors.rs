@@ -27,7 +27,7 @@ pub(super) async fn start(tx: &mut Tx, chats: &BTreeSet<ChatKey>) -> Result<()> 
     let rows: Vec<_> = chats.iter().map(with_mark).collect();
     for chunk in insert_chunks(&rows, |_| 32) {
         let columns = ["app_id", "chat_number", "purged_through", "mark"];
-        let or_restart = (tx.dialect().or_update)(
+        let or_restart = (tx.dialect().upsert_clause)(
             "app_id, chat_number",
             "purged_through = 0, mark = NEW(mark)",
         );

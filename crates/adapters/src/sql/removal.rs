@@ -52,8 +52,8 @@ impl SqlStore {
     }
 
     /// Deletes up to `limit` rows: keys that were revoked or expired before `before`, and results
-    /// of conditions that were checked before it. Each time has its own statement, and thereby its
-    /// index.
+    /// of conditions that were checked before it. Each column has its own statement, so that its
+    /// index is used.
     pub(super) async fn remove_old_rows(&self, limit: u32, before: Millis) -> Result<u32> {
         let mut left = limit;
         for (table, key, time) in [

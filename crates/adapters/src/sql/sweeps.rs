@@ -30,7 +30,8 @@ impl SqlStore {
             key.map(|it| it.to_string()).join(" ")
         });
         if next != stored {
-            let or_replace = (self.backend.dialect.or_update)("job", "position = NEW(position)");
+            let or_replace =
+                (self.backend.dialect.upsert_clause)("job", "position = NEW(position)");
             let sql = insert("sweeps", &["job", "position"], 1) + &or_replace;
             self.update_one(sql, (job, next)).await?;
         }

@@ -101,7 +101,10 @@ pub(super) struct Tx {
 impl Tx {
     pub(super) async fn begin(mut session: Session, statement: &'static str) -> Result<Self> {
         session.start();
-        let begun = session.limits.run(session.conn.run_text(statement)).await;
+        let begun = session
+            .limits
+            .run(session.conn.run_unprepared(statement))
+            .await;
         session.end(false, begun)?;
         Ok(Self { session })
     }
@@ -168,7 +171,7 @@ impl Tx {
     /// After an error the transaction must not be used any more.
     pub(super) async fn commit(&mut self) -> Result<()> {
         let Session { conn, limits, .. } = &mut self.session;
-        let committed = limits.run(conn.run_text("COMMIT")).await;
+        let committed = limits.run(conn.run_unprepared("COMMIT")).await;
         match committed {
             Ok(()) => {
                 self.session.idle = true;
@@ -189,7 +192,11 @@ impl Tx {
     /// ROLLBACK fails, and the connection is closed.
     pub(super) async fn rollback(&mut self) {
         let Session { conn, limits, .. } = &mut self.session;
-        let done = with_timeout(ROLLBACK_TIMEOUT, limits.run(conn.run_text("ROLLBACK"))).await;
+        let done = with_timeout(
+            ROLLBACK_TIMEOUT,
+            limits.run(conn.run_unprepared("ROLLBACK")),
+        )
+        .await;
         self.session.idle = done.is_ok();
     }
 }

@@ -4,7 +4,7 @@
 //! `seen_at` is NULL in an idle scope, so its index leads only to those that have changed or have a
 //! mark.
 
-use super::decode::{ColumnReader, KIND_REVS, scope_columns};
+use super::decode::{ColumnReader, SCOPE_KIND_REVS, scope_columns};
 use super::keys::SCOPE_KEY;
 use super::list::ListQuery;
 use super::statement::{any_of, insert, insert_chunks, select_chunks};
@@ -62,7 +62,7 @@ impl SqlStore {
     ) -> Result<Vec<Watermark>> {
         let from = format!(
             "FROM sequences s LEFT JOIN gap_watermarks w ON {SAME_SCOPE} \
-             WHERE s.kind <> {KIND_REVS} AND s.hi > COALESCE(w.explained, 0)"
+             WHERE s.kind <> {SCOPE_KIND_REVS} AND s.hi > COALESCE(w.explained, 0)"
         );
         let after = after.map(scope_columns);
         let rows = self.rows_after(&OF_SEQUENCES, &from, SEQUENCE_ORDER, after, limit.into());
@@ -113,7 +113,7 @@ impl SqlStore {
 }
 
 /// For scopes with new rows. One that has a mark counts as changed once that is explained.
-pub(super) async fn mark_changed(tx: &mut Tx, scopes: &BTreeSet<Scope>) -> Result<()> {
+pub(super) async fn flag_as_changed(tx: &mut Tx, scopes: &BTreeSet<Scope>) -> Result<()> {
     let rows: Vec<_> = scopes.iter().map(|scope| (*scope, None, CHANGED)).collect();
     upsert(tx, &rows, "seen_at = COALESCE(seen_at, NEW(seen_at))").await
 }
@@ -141,10 +141,10 @@ async fn upsert(
         .iter()
         .map(|(scope, seen, at)| (*scope, 0_i64, *seen, *at))
         .collect();
-    let or_update = (tx.dialect().or_update)(PRIMARY_KEY, assignments);
+    let upsert_clause = (tx.dialect().upsert_clause)(PRIMARY_KEY, assignments);
     for chunk in insert_chunks(&rows, |_| 48) {
         tx.run(
-            insert("gap_watermarks", &COLUMNS, chunk.len()) + &or_update,
+            insert("gap_watermarks", &COLUMNS, chunk.len()) + &upsert_clause,
             chunk,
         )
         .await?;
@@ -180,8 +180,8 @@ pub(super) async fn raise(tx: &mut Tx, scope: Scope, through: u64) -> Result<()>
     let assignments = "seen_at = CASE WHEN seen > NEW(explained) THEN seen_at ELSE NEW(seen_at) END, \
          seen = CASE WHEN seen > NEW(explained) THEN seen END, \
          explained = CASE WHEN explained > NEW(explained) THEN explained ELSE NEW(explained) END";
-    let sql =
-        insert("gap_watermarks", &COLUMNS, 1) + &(tx.dialect().or_update)(PRIMARY_KEY, assignments);
+    let sql = insert("gap_watermarks", &COLUMNS, 1)
+        + &(tx.dialect().upsert_clause)(PRIMARY_KEY, assignments);
     tx.run(sql, (scope, through, None::<u64>, CHANGED))
         .await
         .map(drop)

@@ -84,8 +84,9 @@ pub struct ServerSettings {
     /// Must be equal in all processes.
     #[arg(long, env = "CHAT_NUMBERING", default_value = "redis", value_parser = numbering())]
     numbering: Numbering,
-    /// Groups of applications with queues of their own, which workers store at the same time: 1, 2,
-    /// 4, 8, 16, 32 or 64. Can be raised while the system runs, workers first, and never lowered.
+    /// The number of partitions: groups of applications that have their own queues and are stored
+    /// in parallel. 1, 2, 4, 8, 16, 32 or 64. Can be raised while the system runs, workers first,
+    /// and never lowered.
     #[arg(long, env = "CHAT_PARTITIONS", default_value = "8", value_parser = parse::partitions)]
     partitions: Partitions,
     /// Shards of a new search index; `chat-worker reindex` applies a change. 1 to 1024.

@@ -40,7 +40,7 @@ impl<'a> File<'a> {
 }
 
 /// The files of a component. Only the API gets the admin key and the signing key, and only
-/// reconciliation and the workers for messages the address of RabbitMQ's management API.
+/// the workers for messages the address of RabbitMQ's management API.
 fn files(system: &System, component: Component) -> Vec<File<'_>> {
     let spec = &system.spec;
     let mysql = match component {
@@ -94,9 +94,8 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
                 auth.signing_key_secret_ref.as_ref(),
             ),
         ],
-        // Reconciliation can explain gaps only after it has seen the queues idle, and the
-        // management API tells whether they are. The workers count the members of the queues there.
-        Component::Reconcile | Component::Worker(Role::Messages) => {
+        // The workers count the members of the queues there, and set the policy of the journal.
+        Component::Worker(Role::Messages) => {
             let key = &spec.rabbitmq.management_url_secret_ref;
             vec![("CHAT_RABBITMQ_MANAGEMENT_URL", MANAGEMENT_URL, Some(key))]
         }

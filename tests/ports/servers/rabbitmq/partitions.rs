@@ -105,7 +105,7 @@ async fn the_backlog_follows_the_consumers_of_a_queue_that_is_never_empty() {
         }
         let backlog = async || queue.backlog().await.unwrap();
         assert_eq!(
-            backlog().await.oldest,
+            backlog().await.oldest_accepted_at,
             Some(Millis::new(0)),
             "without workers it is not known"
         );
@@ -121,8 +121,8 @@ async fn the_backlog_follows_the_consumers_of_a_queue_that_is_never_empty() {
         dead.await.unwrap();
         // The consumer holds the 32 messages after these two.
         let expected = Backlog {
-            oldest: Some(Millis::new(35)),
-            dead_letters: [AppId::from_stored(7)].into(),
+            oldest_accepted_at: Some(Millis::new(35)),
+            apps_with_dead_letters: [AppId::from_stored(7)].into(),
         };
         eventually(TIMEOUT, backlog, |backlog| *backlog == expected).await;
     })

@@ -13,7 +13,7 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
     by_uid: "",
     // https://www.sqlite.org/optoverview.html#crossjoin
     join_in_order: "CROSS JOIN",
-    or_update: |primary_key, assignments| {
+    upsert_clause: |primary_key, assignments| {
         let assignments = assignments.replace("NEW(", "(excluded.");
         format!(" ON CONFLICT ({primary_key}) DO UPDATE SET {assignments}")
     },
