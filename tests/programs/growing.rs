@@ -99,8 +99,8 @@ async fn raising_the_number_of_partitions_under_load_breaks_no_promise() {
     cluster
         .exit_code_of(&["dlq", "ls"], &[("CHAT_PARTITIONS", "16")])
         .await;
-    let more = [("CHAT_PARTITIONS", "8")];
-    assert_eq!(cluster.exit_code_of(&["topology"], &more).await.0, Some(0));
+    cluster.set_for_commands("CHAT_PARTITIONS", "8");
+    cluster.run(&["topology"]).await;
     for member in [api, worker] {
         system.wait_for_more_creates().await;
         system.cluster.set(member, "CHAT_PARTITIONS", "8");

@@ -208,6 +208,12 @@ impl Cluster {
         self.members[member].set(name, value);
     }
 
+    /// Changes a setting of later commands, such as `reconcile`.
+    pub fn set_for_commands(&mut self, name: &str, value: &str) {
+        self.settings.retain(|(known, _)| known != name);
+        self.settings.push((name.to_owned(), value.to_owned()));
+    }
+
     /// The addresses of all running APIs, of their admin ports, and of the queues.
     pub fn addresses(&self) -> Addresses {
         let running = || self.members.iter().filter(|member| member.is_running());
