@@ -128,13 +128,13 @@ fn every_dialect_has_the_same_tables_columns_and_keys() {
 #[test]
 fn the_vschema_puts_all_rows_of_an_application_and_of_its_partition_on_one_shard() {
     let vindex = |column: &str, name: &str| json!({ "column_vindexes": [{ "column": column, "name": name }] });
-    let mut expected = json!({ "_sqlx_migrations": vindex("version", "by_key") });
+    let mut expected = json!({ "_sqlx_migrations": vindex("version", "by_hash") });
     for (name, table) in tables("mysql") {
         let mut of_tenants = ["app_id", "partition_id"].into_iter();
         expected[name] =
             match of_tenants.find(|column| table.columns.iter().any(|it| it.0 == *column)) {
                 Some(column) => vindex(column, "by_partition"),
-                None => vindex(&table.primary_key[0], "by_key"),
+                None => vindex(&table.primary_key[0], "by_hash"),
             };
     }
     let vschema: Value =
