@@ -76,6 +76,7 @@ CREATE TABLE IF NOT EXISTS messages (
     author VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
     content MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     content_rev BIGINT NOT NULL,
+    backend_rev BIGINT NOT NULL DEFAULT 0,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata_rev BIGINT NOT NULL,
     reply_to BIGINT,

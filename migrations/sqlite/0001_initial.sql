@@ -71,6 +71,7 @@ CREATE TABLE messages (
     author TEXT,
     content TEXT,
     content_rev INTEGER NOT NULL,
+    backend_rev INTEGER NOT NULL DEFAULT 0,
     metadata TEXT,
     metadata_rev INTEGER NOT NULL,
     reply_to INTEGER,

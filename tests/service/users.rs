@@ -476,3 +476,30 @@ async fn a_user_can_type_in_several_chats_at_once() {
         assert_eq!(next_event(&mut stream).await, event("typing", "bot"));
     }
 }
+
+#[tokio::test]
+async fn an_author_cannot_put_back_a_text_that_the_backend_has_replaced() {
+    let system = start_system().await;
+    let chat = system.create_chat().await;
+    join(&system, &chat, "ada").await;
+    let ada = user(&system, application_of(&chat), "ada").await;
+    let message = ada.create_message(&chat, "rude").await;
+    ada.patch(&message, json!({ "content": "very rude" }))
+        .await
+        .expect(202);
+
+    system
+        .patch(&message, json!({ "content": "redacted" }))
+        .await
+        .expect(202);
+
+    let refused = ada.patch(&message, json!({ "content": "rude" })).await;
+    refused.expect_problem(403, "forbidden");
+    system.wait_until_searchable(&message).await;
+    // The version in the index is now above the revision of a delete.
+    ada.delete(&message).await.expect(202);
+    let search = format!("{chat}/messages/search?query=redacted");
+    system
+        .get_until(&search, |found| found.body["total"] == 0)
+        .await;
+}

@@ -18,7 +18,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use model::{Content, FixedFields, InvalidValue, Number, TenantId};
-use ops::{MaybeStored, MessageEdit, NewMessage, SearchInput};
+use ops::{Action, MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -95,6 +95,7 @@ impl RequestBody for MessageEdit {
     fn read(fields: &mut Fields<'_>) -> Self {
         accept_aliases_of_content(fields);
         Self {
+            by_author: false,
             content: fields
                 .change("content")
                 .map(|content: Option<Content>| content.unwrap_or_else(Content::none)),
@@ -338,16 +339,17 @@ async fn edit_message(
     EditBody(edit): EditBody<MessageEdit>,
 ) -> Result<Response, HttpProblem> {
     api.ops
-        .authorize_change(tenant.id, tenant.role(), chat, number)
+        .authorize_change(tenant.id, tenant.role(), chat, number, Action::EditMessage)
         .await?;
     let (key, wait, path) = (tenant.own_key(key), headers.wait, tenant.uri.path());
-    let Some(edit) = edit else {
+    let Some(mut edit) = edit else {
         let read = |wait| api.ops.message(tenant.id, chat, number, wait);
         let message = headers
             .unchanged(read, |message| message.field_revs)
             .await?;
         return Ok(wait.add_to(shown(StatusCode::OK, message)));
     };
+    edit.by_author = tenant.user.is_some();
     let options = headers.into_options(tenant.origin());
     let change = api
         .ops
@@ -378,7 +380,13 @@ async fn delete_message(
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops
-        .authorize_change(tenant.id, tenant.role(), chat, number)
+        .authorize_change(
+            tenant.id,
+            tenant.role(),
+            chat,
+            number,
+            Action::DeleteMessage,
+        )
         .await?;
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());

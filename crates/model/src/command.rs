@@ -122,6 +122,9 @@ pub struct CreateMessage {
 pub struct EditMessage {
     pub key: MessageKey,
     pub rev: Rev,
+    /// Sent with the token of its author. Its text loses against every text of the backend.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_author: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Content>,
     #[serde(

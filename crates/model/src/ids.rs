@@ -228,7 +228,7 @@ impl From<Number> for Rev {
 /// highest revision stays the same.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldRevs {
-    /// The revision of a chat's name or of a message's content.
+    /// The revision of a chat's name, or `ContentRevs::sum` of a message.
     pub text: Rev,
     pub metadata: Rev,
 }
@@ -237,6 +237,51 @@ impl FieldRevs {
     /// Whether each field has at least its revision in `other`.
     pub fn include(self, other: Self) -> bool {
         self.text >= other.text && self.metadata >= other.metadata
+    }
+}
+
+/// The highest revisions with which its author and the backend have set the text of a message. A
+/// text of the backend wins over every text of the author, so a redacted text cannot be put back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ContentRevs {
+    pub author: Rev,
+    pub backend: Rev,
+}
+
+impl ContentRevs {
+    /// Those of one edit of the text.
+    pub fn of_edit(rev: Rev, by_author: bool) -> Self {
+        let rev_if = |is_set| if is_set { rev } else { Rev::CREATED };
+        Self {
+            author: rev_if(by_author),
+            backend: rev_if(!by_author),
+        }
+    }
+
+    /// Identifies the text in the index and in the `ETag`. It rises whenever the text changes,
+    /// which the higher of the two does not.
+    pub fn sum(self) -> Rev {
+        Rev(self.author.0.saturating_add(self.backend.0))
+    }
+
+    pub fn is_set_by_backend(self) -> bool {
+        self.backend > Rev::CREATED
+    }
+
+    pub fn wins_over(self, other: Self) -> bool {
+        if self.is_set_by_backend() || other.is_set_by_backend() {
+            self.backend > other.backend
+        } else {
+            self.author > other.author
+        }
+    }
+
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        Self {
+            author: self.author.max(other.author),
+            backend: self.backend.max(other.backend),
+        }
     }
 }
 
@@ -251,15 +296,13 @@ pub enum IfMatch {
 }
 
 impl IfMatch {
-    /// Whether an edit or delete with revision `rev` is applied to an object in this state. A state
-    /// with a higher revision never matches: the edit would be ignored there. This can only happen
-    /// while two Redis masters are active.
-    pub fn matches(&self, rev: Rev, state: FieldRevs) -> bool {
+    /// Whether an edit or delete with revision `rev` is applied to an object in this state. One
+    /// whose `current` revision is higher never matches: the edit would be ignored there. This can
+    /// only happen while two Redis masters are active.
+    pub fn matches(&self, rev: Rev, state: FieldRevs, current: Rev) -> bool {
         match self {
             Self::Any => true,
-            Self::OneOf(states) => {
-                states.contains(&state) && state.text < rev && state.metadata < rev
-            }
+            Self::OneOf(states) => states.contains(&state) && current < rev,
         }
     }
 }

@@ -31,8 +31,8 @@ pub use changes::{
 };
 pub use fixed_fields::FixedFields;
 pub use ids::{
-    AppId, ChatKey, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis, Number, Rev, Scope,
-    TenantId, Token, Uid, UserId,
+    AppId, ChatKey, ContentRevs, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis,
+    Number, Rev, Scope, TenantId, Token, Uid, UserId,
 };
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};

@@ -1,10 +1,10 @@
 //! The objects that clients see: applications and their keys, chats, messages, members and gaps.
 
-use crate::FixedFields;
 use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
 use crate::rates::Rates;
 use crate::text::{Content, Name, User};
+use crate::{ContentRevs, FixedFields};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
 
@@ -120,6 +120,7 @@ pub struct Message {
     pub fixed: FixedFields,
     pub rev: Rev,
     pub field_revs: FieldRevs,
+    pub content_revs: ContentRevs,
     pub created_at: Millis,
     pub stored_at: Millis,
     pub accepted_at: Millis,

@@ -9,8 +9,8 @@
 //! has no uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
-    AppId, Author, Change, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, Message,
-    MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
+    AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, FieldRevs, Fingerprint,
+    FixedFields, Message, MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -42,7 +42,9 @@ pub struct MessageRow {
     /// Only set if the create had an idempotency key.
     pub fingerprint: Option<Fingerprint>,
     pub content: Option<Content>,
+    /// `ContentRevs::sum`.
     pub content_rev: Rev,
+    pub backend_rev: Rev,
     pub metadata: Option<Metadata>,
     pub metadata_rev: Rev,
     pub fixed: FixedFields,
@@ -123,6 +125,7 @@ impl MessageRow {
             fingerprint: None,
             content: None,
             content_rev: Rev::CREATED,
+            backend_rev: Rev::CREATED,
             metadata: None,
             metadata_rev: Rev::CREATED,
             fixed: FixedFields::UNKNOWN,
@@ -137,7 +140,7 @@ impl MessageRow {
 
     /// A live message as a reader sees it; `None` for stubs and deleted ones.
     pub fn into_live(self) -> Option<Message> {
-        let field_revs = self.field_revs();
+        let (field_revs, content_revs) = (self.field_revs(), self.content_revs());
         let (Some(uid), Some(content), State::Live) = (self.uid, self.content, self.state) else {
             return None;
         };
@@ -150,6 +153,7 @@ impl MessageRow {
             fixed: self.fixed,
             rev: self.rev,
             field_revs,
+            content_revs,
             created_at: self.created_at,
             stored_at: self.stored_at,
             accepted_at: self.accepted_at,
@@ -161,6 +165,13 @@ impl MessageRow {
         FieldRevs {
             text: self.content_rev,
             metadata: self.metadata_rev,
+        }
+    }
+
+    pub fn content_revs(&self) -> ContentRevs {
+        ContentRevs {
+            author: Rev::from_stored(self.content_rev.as_i64() - self.backend_rev.as_i64()),
+            backend: self.backend_rev,
         }
     }
 

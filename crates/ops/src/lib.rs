@@ -38,6 +38,6 @@ pub use changes::{Change, ChangeOptions};
 pub use maybe_stored::MaybeStored;
 pub use messages::{MessageStatus, Status};
 pub use requests::{ChatEdit, MessageEdit, NewChat, NewMessage};
-pub use rights::{Action, Role};
+pub use rights::{Action, Authorship, Role};
 pub use search::{FoundMessage, SearchInput, SearchPage};
 pub use state::Ops;

@@ -1,7 +1,7 @@
 //! Users: their memberships, what they have read, and the look-ups that `rights` needs.
 
 use crate::rights::{Action, Role};
-use crate::{NewMessage, Ops};
+use crate::{Authorship, NewMessage, Ops};
 use model::error::Result;
 use model::{Member, MemberChat, Number, Page, Signal, SignalKind, TenantId, User};
 use ports::Notification;
@@ -110,22 +110,21 @@ impl Ops {
         self.ports.notifier.notify(typing.into());
     }
 
-    /// Fails unless the caller may edit or delete this message.
+    /// Fails unless the caller may edit or delete this message, as `action` says.
     pub async fn authorize_change(
         &self,
         tenant: TenantId,
         role: Role<'_>,
         chat: Number,
         number: Number,
+        action: fn(Authorship) -> Action<'static>,
     ) -> Result<()> {
         // The message is read only if its author matters.
-        if role.may(Action::ChangeMessage { author: None }) {
+        let Some(user) = role.user().filter(|_| !role.may(action(Authorship::Other))) else {
             return Ok(());
-        }
+        };
         let message = self.message(tenant, chat, number, AUTHOR_WAIT).await?;
-        let message = message.stored()?;
-        let author = message.fixed.author.as_ref();
-        role.check(Action::ChangeMessage { author })
+        role.check(action(Authorship::of(&message.stored()?, user)))
     }
 }
 

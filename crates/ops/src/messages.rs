@@ -9,8 +9,8 @@ use crate::take_number::NumberRequest;
 use model::command::Origin;
 use model::error::{Error, Result};
 use model::{
-    Accepted, ChatKey, IdempotencyKey, InvalidValue, Message, Millis, Number, Rev, Scope, TenantId,
-    clock,
+    Accepted, ChatKey, ContentRevs, IdempotencyKey, InvalidValue, Message, Millis, Number, Rev,
+    Scope, TenantId, clock,
 };
 use ports::{MessagePage, Window};
 use std::time::Duration;
@@ -144,10 +144,15 @@ impl Ops {
                 .await?;
         }
         let (edits_content, edits_metadata) = (edit.content.is_some(), edit.metadata.is_some());
+        let by_author = edit.by_author;
         let read = |rev| async move {
             let expected = edited_revs(rev, edits_content, edits_metadata);
+            let content = ContentRevs::of_edit(expected.text, by_author);
             let current = self.message_now(tenant, chat, target.number).await?;
-            Ok(current.filter(|message| message.field_revs.include(expected)))
+            Ok(current.filter(|message| {
+                message.content_revs.merged(content) == message.content_revs
+                    && message.field_revs.metadata >= expected.metadata
+            }))
         };
         let edit = Modification::EditMessage(edit);
         self.change(begun, request, target, edit, read).await

@@ -42,6 +42,8 @@ pub struct ChatEdit {
 /// `None` leaves a field unchanged, `Some(None)` clears it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MessageEdit {
+    /// Sent with the token of the author.
+    pub by_author: bool,
     pub content: Option<Content>,
     pub metadata: Option<Option<Metadata>>,
 }
@@ -189,6 +191,7 @@ impl ObjectChange {
             Modification::EditMessage(edit) => Command::EditMessage(EditMessage {
                 key: chat.message(self.target.number),
                 rev,
+                by_author: edit.by_author,
                 content: edit.content,
                 metadata: edit.metadata,
                 if_match,

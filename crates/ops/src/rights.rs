@@ -4,7 +4,7 @@
 //! from the memberships at the time of each event, which `live/membership.rs` keeps.
 
 use model::error::{Error, Result};
-use model::{Access, Author, InvalidValue, User};
+use model::{Access, InvalidValue, Message, User};
 
 /// As whom an authenticated caller acts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,10 +25,8 @@ pub enum Action<'a> {
     UseChat {
         is_member: bool,
     },
-    /// Edit or delete a message.
-    ChangeMessage {
-        author: Option<&'a Author>,
-    },
+    EditMessage(Authorship),
+    DeleteMessage(Authorship),
     /// Send a message with a `created_at`.
     ImportMessage,
     ListChatsOf(&'a User),
@@ -36,6 +34,27 @@ pub enum Action<'a> {
     ActAsUser,
     /// Scores of a search depend on messages in all chats.
     SeeScores,
+}
+
+/// Who has written a message, as seen by the caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Authorship {
+    Own,
+    /// The caller's own message, whose text the backend has replaced.
+    Redacted,
+    Other,
+}
+
+impl Authorship {
+    pub(crate) fn of(message: &Message, user: &User) -> Self {
+        if message.fixed.author != Some(user.into()) {
+            Self::Other
+        } else if message.content_revs.is_set_by_backend() {
+            Self::Redacted
+        } else {
+            Self::Own
+        }
+    }
 }
 
 impl<'a> Role<'a> {
@@ -58,8 +77,12 @@ impl<'a> Role<'a> {
         match action {
             Action::Write | Action::ActAsUser | Action::UseChat { is_member: true } => Ok(()),
             Action::ListChatsOf(other) if other == user => Ok(()),
-            Action::ChangeMessage { author } if author == Some(&user.into()) => Ok(()),
-            Action::ChangeMessage { .. } => {
+            Action::EditMessage(Authorship::Own)
+            | Action::DeleteMessage(Authorship::Own | Authorship::Redacted) => Ok(()),
+            Action::EditMessage(Authorship::Redacted) => Err(Error::Forbidden(
+                "the backend has replaced the text of this message, so its author cannot edit it",
+            )),
+            Action::EditMessage(Authorship::Other) | Action::DeleteMessage(Authorship::Other) => {
                 Err(Error::Forbidden("users can change only their own messages"))
             }
             Action::ImportMessage => {
@@ -99,8 +122,6 @@ mod tests {
     #[test]
     fn each_role_may_do_what_the_table_says() {
         let [ada, bob] = ["ada", "bob"].map(|name| User::parse(name).unwrap());
-        let [by_ada, by_bob] = [&ada, &bob].map(Author::from);
-        let change = |author| ChangeMessage { author };
         let roles = [
             Role::Application(Access::Read),
             Role::Application(Access::Write),
@@ -111,9 +132,11 @@ mod tests {
             (Manage, ["ok", "ok", "not_found"]),
             (UseChat { is_member: true }, ["ok", "ok", "ok"]),
             (UseChat { is_member: false }, ["ok", "ok", "not_found"]),
-            (change(Some(&by_ada)), ["ok", "ok", "ok"]),
-            (change(Some(&by_bob)), ["ok", "ok", "forbidden"]),
-            (change(None), ["ok", "ok", "forbidden"]),
+            (EditMessage(Authorship::Own), ["ok", "ok", "ok"]),
+            (EditMessage(Authorship::Redacted), ["ok", "ok", "forbidden"]),
+            (EditMessage(Authorship::Other), ["ok", "ok", "forbidden"]),
+            (DeleteMessage(Authorship::Redacted), ["ok", "ok", "ok"]),
+            (DeleteMessage(Authorship::Other), ["ok", "ok", "forbidden"]),
             (ImportMessage, ["ok", "ok", "invalid"]),
             (ListChatsOf(&ada), ["ok", "ok", "ok"]),
             (ListChatsOf(&bob), ["ok", "ok", "not_found"]),

@@ -108,7 +108,7 @@ impl IndexWrite {
 pub struct IndexEntry {
     pub key: MessageKey,
     pub uid: Uid,
-    /// The revision of the content plus one; for a removal, that of the message plus one.
+    /// The revision of the content plus one; for a removal, that of the message if it is higher.
     pub version: u64,
 }
 

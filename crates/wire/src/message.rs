@@ -42,6 +42,7 @@ impl From<model::Message> for Message {
             accepted_at: _,
             updated_at,
             field_revs: _,
+            content_revs: _,
         } = message;
         Self {
             number: number.get(),

@@ -63,6 +63,7 @@ pub(super) fn edit_message(number: u8, rev: u8, field: Field) -> Command {
     Command::EditMessage(EditMessage {
         key: message(number),
         rev: Rev::from_stored(rev.into()),
+        by_author: false,
         content: (field == Field::Text).then(|| content(edited_value(rev))),
         metadata: (field == Field::Metadata).then(|| Some(metadata(edited_value(rev)))),
         accepted_at: NOW,
@@ -76,6 +77,7 @@ pub(super) fn edit_created_message(number: u8, rev: u8) -> Command {
     Command::EditMessage(EditMessage {
         key: message(number),
         rev: Rev::from_stored(rev.into()),
+        by_author: false,
         content: Some(content(edited_value(rev))),
         metadata: None,
         accepted_at: NOW,

@@ -255,6 +255,7 @@ impl Row {
             uid: self.created.then(|| commands::uid(2)),
             content: (self.text != 0).then(|| commands::content(self.text)),
             content_rev: Rev::from_stored(self.text_rev.into()),
+            backend_rev: Rev::from_stored(self.text_rev.into()),
             metadata: (self.metadata != 0).then(|| commands::metadata(self.metadata)),
             metadata_rev: Rev::from_stored(self.metadata_rev.into()),
             state: self.state(),

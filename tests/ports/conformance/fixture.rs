@@ -275,6 +275,7 @@ pub(crate) fn edit_message(key: MessageKey, rev: i64, text: &str) -> Command {
     Command::EditMessage(EditMessage {
         key,
         rev: Rev::from_stored(rev),
+        by_author: false,
         content: Some(content(text)),
         metadata: None,
         accepted_at: NOW.plus(rev),
@@ -292,6 +293,7 @@ pub(crate) fn edit_message_if(
     Command::EditMessage(EditMessage {
         key,
         rev: Rev::from_stored(rev),
+        by_author: false,
         content: Some(content(text)),
         metadata: None,
         accepted_at: NOW.plus(rev),

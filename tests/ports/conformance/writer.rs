@@ -15,7 +15,10 @@ use model::command::{Command, CreateChat, CreateMessage, EditChat};
 use model::rows::CommandOutcome::{
     self, Aliased, Applied, Filled, New, PreconditionFailed, Same, Unchanged,
 };
-use model::{Author, Chat, Content, FieldRevs, FixedFields, IfMatch, Message, Metadata, Name, Rev};
+use model::{
+    Author, Chat, Content, ContentRevs, FieldRevs, FixedFields, IfMatch, Message, Metadata, Name,
+    Rev,
+};
 use ports::Lookup;
 
 pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
@@ -55,6 +58,7 @@ pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
             fixed: create.fixed,
             rev: Rev::CREATED,
             field_revs: FieldRevs::default(),
+            content_revs: ContentRevs::default(),
             created_at: create.created_at,
             stored_at: stored.stored_at,
             accepted_at: create.accepted_at,

@@ -109,6 +109,7 @@ fn command(draft: &Draft, rev: i64) -> Command {
         Draft::EditMessage(chat, number, text, edited) => Command::EditMessage(EditMessage {
             key: message_key(chat, number),
             rev,
+            by_author: rev.get().is_multiple_of(3),
             content: text.map(|n| Content::parse(format!("edit {n}")).unwrap()),
             metadata: edited.map(|edited| edited.map(metadata)),
             accepted_at,
@@ -338,6 +339,7 @@ fn edits_that_would_together_empty_a_message_leave_what_the_last_one_removes() {
     let remove_text = Command::EditMessage(EditMessage {
         key: message_key(1, 1),
         rev: Rev::from_stored(1),
+        by_author: false,
         content: Some(Content::none()),
         metadata: None,
         accepted_at: at(1),
@@ -429,6 +431,25 @@ fn the_bytes_of_a_message_are_counted_while_it_is_live() {
             assert_eq!(count, Count { n, bytes }, "{what}, {size} at a time");
         }
     }
+}
+
+#[test]
+fn a_text_of_the_backend_wins_over_a_later_one_of_the_author_and_gets_a_higher_version() {
+    let by_backend = command(&Draft::EditMessage(1, 1, Some(0), None), 2);
+    let by_author = command(&Draft::EditMessage(1, 1, Some(1), None), 3);
+    let text_after = |edits: &[&Command]| {
+        let mut commands = vec![create_message(1, 1, 1)];
+        commands.extend(edits.iter().copied().cloned());
+        let rows = apply_in_memory(&commands, &[1], at(50)).messages();
+        let row = &rows[&message_key(1, 1)];
+        (
+            String::from(row.content.clone().unwrap()),
+            row.content_rev.get(),
+        )
+    };
+    assert_eq!(text_after(&[&by_author]), ("edit 1".into(), 3));
+    assert_eq!(text_after(&[&by_author, &by_backend]), ("edit 0".into(), 5));
+    assert_eq!(text_after(&[&by_backend, &by_author]), ("edit 0".into(), 5));
 }
 
 /// The chat rows. The times of stubs are blanked, because they depend on which command came first.
@@ -587,7 +608,7 @@ proptest! {
                 continue;
             };
             let expected = checked.get(&(chat, rev)).copied().unwrap_or_else(|| {
-                before.is_some_and(|row| row.is_live() && if_match.matches(rev, row.field_revs()))
+                before.is_some_and(|row| row.is_live() && if_match.matches(rev, row.field_revs(), row.rev))
             });
             prop_assert_eq!(rows.preconditions()[&(chat, rev)], expected, "{:?}", command);
         }

@@ -217,6 +217,8 @@ fn index_write(row: &mut ColumnReader<'_>) -> Result<IndexWrite> {
     let key = row.message_key()?;
     let uid = row.uid()?.ok_or_else(|| damaged("a row without a uid"))?;
     let (rev, content_rev) = (row.rev()?, row.rev()?);
+    // `content_rev` is a sum, so it can be the higher one.
+    let rev = rev.max(content_rev);
     let entry = |version| IndexEntry { key, uid, version };
     let (content, author): (Option<String>, Option<String>) = (row.get()?, row.get()?);
     let created_at = row.millis()?;

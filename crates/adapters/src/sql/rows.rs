@@ -26,7 +26,7 @@ pub(super) const CHAT_COLUMNS: [&str; 12] = [
     "updated_at",
 ];
 
-pub(super) const MESSAGE_COLUMNS: [&str; 18] = [
+pub(super) const MESSAGE_COLUMNS: [&str; 19] = [
     "app_id",
     "chat_number",
     "number",
@@ -35,6 +35,7 @@ pub(super) const MESSAGE_COLUMNS: [&str; 18] = [
     "fingerprint",
     "content",
     "content_rev",
+    "backend_rev",
     "metadata",
     "metadata_rev",
     "author",
@@ -111,6 +112,7 @@ impl Bind for MessageRow {
             fingerprint,
             content,
             content_rev,
+            backend_rev,
             metadata,
             metadata_rev,
             fixed: FixedFields { author, reply_to },
@@ -130,6 +132,7 @@ impl Bind for MessageRow {
             fingerprint,
             content,
             content_rev,
+            backend_rev,
             metadata,
             metadata_rev,
             author,
@@ -172,6 +175,7 @@ impl ColumnReader<'_> {
             fingerprint: self.fingerprint()?,
             content: self.text(Content::from_stored)?,
             content_rev: self.rev()?,
+            backend_rev: self.rev()?,
             metadata: self.metadata()?,
             metadata_rev: self.rev()?,
             fixed: FixedFields {

@@ -9,9 +9,9 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use model::error::{Error, Result};
 use model::{
-    AppId, Change, ChangeKind, ChangedObject, Content, DeletedObject, EventId, FieldRevs,
-    FixedFields, LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev, Signal,
-    SignalKind, TenantId, Uid, User,
+    AppId, Change, ChangeKind, ChangedObject, Content, ContentRevs, DeletedObject, EventId,
+    FieldRevs, FixedFields, LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev,
+    Signal, SignalKind, TenantId, Uid, User,
 };
 use ports::{ChangeLog, ChangeNotifier, Members, Notification};
 use std::collections::{HashMap, VecDeque};
@@ -42,6 +42,7 @@ fn message(n: u64, text: &str) -> ChangedObject {
         fixed: FixedFields::default(),
         rev: Rev::CREATED,
         field_revs: FieldRevs::default(),
+        content_revs: ContentRevs::default(),
         created_at: NOW,
         stored_at: NOW,
         accepted_at: NOW,

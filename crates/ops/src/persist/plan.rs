@@ -10,7 +10,7 @@ use model::rows::{
     Precondition, RowToIndex,
 };
 use model::{
-    AppId, ChatKey, Content, FieldRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid,
+    AppId, ChatKey, Content, ContentRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -147,13 +147,13 @@ impl<'a> WorkingCopy<'a> {
             | Command::DeleteMessage(DeleteMessage { key, .. }) => self
                 .message(self.resolve(*key))
                 .filter(|row| row.is_live())
-                .map(MessageRow::field_revs),
+                .map(|row| (row.field_revs(), row.rev)),
             _ => self
                 .chat(chat)
                 .filter(|row| row.is_live())
-                .map(ChatRow::field_revs),
+                .map(|row| (row.field_revs(), row.rev)),
         };
-        let holds = state.is_some_and(|state| if_match.matches(rev, state));
+        let holds = state.is_some_and(|(state, current)| if_match.matches(rev, state, current));
         self.preconditions.insert((chat, rev), holds);
         holds
     }
@@ -328,9 +328,13 @@ impl<'a> WorkingCopy<'a> {
 
     fn edit_message(&mut self, edit: &EditMessage) -> CommandOutcome {
         let revs = edited_revs(edit.rev, edit.content.is_some(), edit.metadata.is_some());
-        let metadata = edit.metadata.as_ref().unwrap_or(&None);
+        let content = (
+            ContentRevs::of_edit(revs.text, edit.by_author),
+            &edit.content,
+        );
+        let metadata = (revs.metadata, edit.metadata.as_ref().unwrap_or(&None));
         self.change_message(edit.key, edit.rev, edit.accepted_at, |row| {
-            set_fields(row, revs, &edit.content, metadata);
+            set_fields(row, content, metadata);
         })
     }
 
@@ -456,30 +460,27 @@ fn mark_deleted(row: &mut MessageRow) {
     row.fixed = row.fixed.without_texts();
 }
 
-/// Sets text and metadata, each only if its revision is higher than that of the field.
+/// Sets text and metadata, each only if its revision wins over that of the field.
 ///
 /// An edit that would leave the message empty is refused when it is sent, but two edits sent at the
 /// same time can do so together. Then the one that is applied last sets only the revisions: what it
 /// would have removed stays.
 fn set_fields(
     row: &mut MessageRow,
-    revs: FieldRevs,
-    content: &Option<Content>,
-    metadata: &Option<Metadata>,
+    (content_revs, content): (ContentRevs, &Option<Content>),
+    (metadata_rev, metadata): (Rev, &Option<Metadata>),
 ) {
     let before = (row.content.clone(), row.metadata.clone());
     let live = row.state == State::Live;
-    set_field(
-        &mut row.content,
-        &mut row.content_rev,
-        revs.text,
-        content,
-        live,
-    );
+    if live && content_revs.wins_over(row.content_revs()) {
+        row.content.clone_from(content);
+    }
+    let merged = content_revs.merged(row.content_revs());
+    (row.content_rev, row.backend_rev) = (merged.sum(), merged.backend);
     set_field(
         &mut row.metadata,
         &mut row.metadata_rev,
-        revs.metadata,
+        metadata_rev,
         metadata,
         live,
     );
@@ -492,7 +493,11 @@ fn set_fields(
 
 /// Applies the changes that a stub has collected to the row that its number resolves to.
 fn merge(target: &mut MessageRow, stub: &MessageRow) {
-    set_fields(target, stub.field_revs(), &stub.content, &stub.metadata);
+    set_fields(
+        target,
+        (stub.content_revs(), &stub.content),
+        (stub.metadata_rev, &stub.metadata),
+    );
     if stub.rev > target.rev {
         target.rev = stub.rev;
         target.updated_at = stub.updated_at;

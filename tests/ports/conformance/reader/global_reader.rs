@@ -129,6 +129,7 @@ pub(crate) async fn index_writes_contain_the_current_state(store: Store) {
     let metadata = Command::EditMessage(EditMessage {
         key,
         rev: Rev::from_stored(11),
+        by_author: false,
         content: None,
         metadata: Some(None),
         accepted_at: NOW,
