@@ -7,15 +7,15 @@ use crate::error::HttpProblem;
 use crate::state::ApiState;
 use admission::{Requester, Work};
 use http::{HeaderMap, HeaderValue, header};
-use model::error::Result;
+use model::error::{Error, Result};
 use model::user_tokens::is_user_token;
-use model::{KeyId, Number, User, clock};
-use ops::{Credential, Role};
+use model::{KeyId, Number, Role, User, clock};
+use ops::Credential;
 use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
 use std::time::Duration;
 use subtle::ConstantTimeEq;
-use wire::ProblemType::{NotFound, Unauthenticated};
+use wire::ProblemType::{Forbidden, NotFound, Unauthenticated};
 
 /// How old a look-up may be for a check that is repeated.
 pub(crate) const MAX_LOOK_UP_AGE: Duration = Duration::from_millis(500);
@@ -37,8 +37,8 @@ pub(crate) struct AccessCheck {
     pub(crate) authorization: Authorization,
     /// That of the application.
     pub(crate) token: String,
-    /// The chat of which the user has to be a member.
-    pub(crate) chat: Option<Number>,
+    /// The chat of which the user has to be a member, and with which role.
+    pub(crate) chat: Option<(Number, Role)>,
 }
 
 impl Authorization {
@@ -123,16 +123,21 @@ impl AccessCheck {
             let look_up = async || Ok(api.ops.authenticate(&self.token, credential).await?.tenant);
             let recent = api.recent_look_ups.get(&self.token, credential, max_age);
             let tenant = recent.get_or_init(look_up).await.clone()?;
-            if let (Some(user), Some(chat)) = (&user, self.chat) {
-                api.ops
-                    .authorize_chat(tenant, Role::User(user), chat)
-                    .await?;
+            if let (Some(user), Some((chat, role))) = (&user, self.chat)
+                && api.ops.authorize_chat(tenant, user, chat).await?.role != role
+            {
+                return Err(Error::Forbidden(
+                    "the role of the user has changed during the request; send it again",
+                )
+                .into());
             }
             Ok::<_, HttpProblem>(())
         };
         // Otherwise a caller could prevent the check by using up its share.
         match Work::of(Requester::SYSTEM).run(checking).await {
-            Err(ended) if matches!(ended.problem_type, Unauthenticated | NotFound) => Err(ended),
+            Err(ended) if matches!(ended.problem_type, Unauthenticated | Forbidden | NotFound) => {
+                Err(ended)
+            }
             _ => Ok(()),
         }
     }

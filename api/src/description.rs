@@ -95,6 +95,13 @@ impl<T: Describe, E> Describe for Result<T, E> {
     }
 }
 
+impl<A: Describe, B: Describe> Describe for (A, B) {
+    fn describe(route: &mut RouteDescription) {
+        A::describe(route);
+        B::describe(route);
+    }
+}
+
 /// A handler whose arguments and return type all implement `Describe`.
 pub(crate) trait DescribedHandler<Arguments> {
     fn describe(&self, route: &mut RouteDescription);

@@ -14,8 +14,12 @@ pub(crate) mod path;
 pub(crate) mod prefer;
 pub(crate) mod query;
 
+use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
+use axum::extract::FromRequestParts;
 use http::HeaderMap;
+use http::request::Parts;
+use wire::ProblemType;
 
 /// Fails if the request has this header. If it were ignored, the client would rely on an effect
 /// that it does not have.
@@ -29,5 +33,22 @@ fn refuse_header(
         Err(HttpProblem::invalid_field(name, problem, fix))
     } else {
         Ok(())
+    }
+}
+
+/// Marks a route that stores something, and so may be refused by the quota.
+pub(crate) struct CountsForQuota;
+
+impl<S: Sync> FromRequestParts<S> for CountsForQuota {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(_: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        Ok(Self)
+    }
+}
+
+impl Describe for CountsForQuota {
+    fn describe(route: &mut RouteDescription) {
+        route.add_problems(&[ProblemType::QuotaExceeded]);
     }
 }

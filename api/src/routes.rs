@@ -15,6 +15,7 @@ mod chats;
 mod events;
 mod members;
 mod messages;
+mod profiles;
 mod reads;
 mod search;
 mod webhooks;
@@ -72,6 +73,7 @@ pub(crate) fn all() -> Vec<Route> {
         messages::routes(),
         search::routes(),
         members::routes(),
+        profiles::routes(),
         reads::routes(),
         events::routes(),
         webhooks::routes(),

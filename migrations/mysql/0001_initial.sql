@@ -48,6 +48,7 @@ CREATE TABLE IF NOT EXISTS chats (
     name_rev BIGINT NOT NULL,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata_rev BIGINT NOT NULL,
+    hide_members SMALLINT NOT NULL DEFAULT 0,
     state SMALLINT NOT NULL,
     rev BIGINT NOT NULL,
     created_at BIGINT NOT NULL,
@@ -111,8 +112,19 @@ CREATE TABLE IF NOT EXISTS purges (
     PRIMARY KEY (app_id, chat_number)
 ) ENGINE = InnoDB;
 
+-- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a chat.
+CREATE TABLE IF NOT EXISTS cleanups (
+    app_id BIGINT NOT NULL,
+    kind SMALLINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    due_at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number),
+    KEY cleanups_by_time (due_at)
+) ENGINE = InnoDB;
+
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
--- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
+-- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
+-- in kind 0 also that of profiles, and in kind 1 that of the members of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE IF NOT EXISTS counts (
@@ -136,15 +148,27 @@ CREATE TABLE IF NOT EXISTS count_ledger (
     KEY count_ledger_by_counted (app_id, kind, chat_number, n)
 ) ENGINE = InnoDB;
 
--- The users who can read and write a chat. since is the position in the log at which the user joined.
+-- The users who can access a chat. since is the position in the log at which the user joined.
 CREATE TABLE IF NOT EXISTS members (
     app_id BIGINT NOT NULL,
     user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
     chat_number BIGINT NOT NULL,
     since BIGINT NOT NULL,
+    role VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
     read_through BIGINT NOT NULL,
+    muted SMALLINT NOT NULL,
     PRIMARY KEY (app_id, user, chat_number),
     KEY members_by_chat (app_id, chat_number, user)
+) ENGINE = InnoDB;
+
+-- How users are shown. A user without a profile has no row.
+CREATE TABLE IF NOT EXISTS profiles (
+    app_id BIGINT NOT NULL,
+    user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
+    name VARCHAR(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
+    image TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
+    metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
+    PRIMARY KEY (app_id, user)
 ) ENGINE = InnoDB;
 
 -- The position of the last change of each application.

@@ -43,6 +43,7 @@ CREATE TABLE chats (
     name_rev INTEGER NOT NULL,
     metadata TEXT,
     metadata_rev INTEGER NOT NULL,
+    hide_members INTEGER NOT NULL DEFAULT 0,
     state INTEGER NOT NULL,
     rev INTEGER NOT NULL,
     created_at INTEGER NOT NULL,
@@ -106,8 +107,19 @@ CREATE TABLE purges (
     PRIMARY KEY (app_id, chat_number)
 ) STRICT, WITHOUT ROWID;
 
+-- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a chat.
+CREATE TABLE cleanups (
+    app_id INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    due_at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, kind, chat_number)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX cleanups_by_time ON cleanups (due_at);
+
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
--- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata.
+-- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
+-- in kind 0 also that of profiles, and in kind 1 that of the members of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE counts (
@@ -131,16 +143,28 @@ CREATE TABLE count_ledger (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX count_ledger_by_counted ON count_ledger (app_id, kind, chat_number, n);
 
--- The users who can read and write a chat. since is the position in the log at which the user joined.
+-- The users who can access a chat. since is the position in the log at which the user joined.
 CREATE TABLE members (
     app_id INTEGER NOT NULL,
     user TEXT NOT NULL,
     chat_number INTEGER NOT NULL,
     since INTEGER NOT NULL,
+    role TEXT NOT NULL,
     read_through INTEGER NOT NULL,
+    muted INTEGER NOT NULL,
     PRIMARY KEY (app_id, user, chat_number)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX members_by_chat ON members (app_id, chat_number, user);
+
+-- How users are shown. A user without a profile has no row.
+CREATE TABLE profiles (
+    app_id INTEGER NOT NULL,
+    user TEXT NOT NULL,
+    name TEXT,
+    image TEXT,
+    metadata TEXT,
+    PRIMARY KEY (app_id, user)
+) STRICT, WITHOUT ROWID;
 
 -- The position of the last change of each application.
 CREATE TABLE feeds (

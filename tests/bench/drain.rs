@@ -102,6 +102,7 @@ fn create_chat(key: ChatKey) -> Command {
         fingerprint: None,
         name: None,
         metadata: None,
+        hide_members: false,
         accepted_at: now,
     })
 }

@@ -100,6 +100,7 @@ fn create_chat(key: ChatKey) -> Command {
         fingerprint: None,
         name: None,
         metadata: None,
+        hide_members: false,
         accepted_at: Millis::new(0),
     })
 }

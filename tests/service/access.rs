@@ -2,6 +2,7 @@
 
 use crate::events::EventStream;
 use crate::operations::operations;
+use crate::roles::set_role;
 use crate::system::{ADMIN_KEY, System, advance_clock, with_keys};
 use crate::users::{issue_token, join, leave};
 use axum::body::Body;
@@ -79,7 +80,7 @@ async fn a_key_that_is_revoked_while_a_body_is_on_its_way_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_member_who_is_removed_while_a_message_is_on_its_way_cannot_send_it() {
+async fn a_member_who_is_silenced_or_removed_while_a_message_is_on_its_way_cannot_send_it() {
     let (system, admin, application) = start_system_with_chat().await;
     let chat = format!("{application}/chats/1");
     join(&admin, &chat, "mallory").await;
@@ -89,6 +90,11 @@ async fn a_member_who_is_removed_while_a_message_is_on_its_way_cannot_send_it() 
     assert_eq!(
         send_slowly(&system, request.clone(), body, async {}).await,
         201
+    );
+    let silencing = set_role(&admin, &chat, "mallory", "reader");
+    assert_eq!(
+        send_slowly(&system, request.clone(), body, silencing).await,
+        403
     );
     let removing = leave(&admin, &chat, "mallory");
     assert_eq!(send_slowly(&system, request, body, removing).await, 404);

@@ -122,7 +122,7 @@ async fn pages_contain_each_change_once_as_the_objects_are_now() {
         names,
         ["chat.created", "message.created", "message.created"]
     );
-    assert_eq!(created[1].1, shown.body);
+    assert_eq!(created[1].1, with_no_users(shown.body));
     assert_eq!(created[0].1["id"], shown_chat.body["id"]);
 
     system
@@ -184,7 +184,10 @@ async fn a_stream_sends_a_position_first_and_then_each_change() {
     let [first, name, data] = stream.next().await.unwrap();
     assert_eq!(name, "message.created");
     let data: Value = serde_json::from_str(&data).unwrap();
-    assert_eq!(data, system.get(&message).await.expect(200).body);
+    assert_eq!(
+        data,
+        with_no_users(system.get(&message).await.expect(200).body)
+    );
     drop(stream);
 
     system.create_message(&chat, "while disconnected").await;
@@ -284,4 +287,10 @@ async fn a_stream_ends_when_its_application_is_deleted() {
     system.delete(&application).await;
     assert_eq!(stream.next().await, None);
     system.get(&path).await.expect_problem(404, "not-found");
+}
+
+/// The data of an event of this message, whose author has no profile.
+fn with_no_users(mut message: Value) -> Value {
+    message["users"] = json!({});
+    message
 }

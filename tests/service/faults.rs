@@ -162,6 +162,7 @@ impl FailingSystem {
             fingerprint: None,
             name: None,
             metadata: None,
+            hide_members: false,
             accepted_at: model::clock::now(),
         };
         self.store_command(Command::CreateChat(create)).await;

@@ -27,6 +27,8 @@ mod logs;
 mod messages;
 mod operations;
 mod pools;
+mod profiles;
+mod roles;
 mod search;
 mod stored;
 mod system;

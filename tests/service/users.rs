@@ -12,7 +12,7 @@ use std::time::Instant;
 use testkit::client::{Client, application_of, token_of};
 
 /// A client with the token of a user of the application at this path.
-async fn user(system: &System, application: &str, name: &str) -> Client {
+pub(crate) async fn user(system: &System, application: &str, name: &str) -> Client {
     system.with_key(&issue_token(system, application, name).await)
 }
 
@@ -23,7 +23,12 @@ pub(crate) async fn issue_token(issuer: &Client, application: &str, name: &str) 
 }
 
 /// Follows the events of a user after this one, or those from now on.
-async fn follow(system: &System, application: &str, name: &str, after: &str) -> EventStream {
+pub(crate) async fn follow(
+    system: &System,
+    application: &str,
+    name: &str,
+    after: &str,
+) -> EventStream {
     let token = issue_token(system, application, name).await;
     EventStream::open(system, &format!("{application}/events"), &token, after).await
 }
@@ -51,7 +56,11 @@ fn event(name: &str, text: &str) -> (String, String) {
 }
 
 /// Every route that is open to users needs a reason, because a new one is closed.
-const OPEN_TO_USERS: [&str; 13] = [
+const OPEN_TO_USERS: [&str; 17] = [
+    "DELETE /chats/{chat_number}/members/{user}",
+    "GET /chats/{chat_number}/members",
+    "GET /users/{user}",
+    "PUT /chats/{chat_number}/members/{user}",
     "DELETE /chats/{chat_number}/messages/{message_number}",
     "GET /chats/{chat_number}",
     "GET /chats/{chat_number}/gaps",
@@ -95,6 +104,8 @@ async fn only_the_listed_routes_are_open_to_users() {
             "PUT /chats/{chat_number}/read" => json!({ "through": 1 }),
             _ => json!({ "content": "word" }),
         };
+        // An earlier request may have left the chat.
+        join(&system, &chat, "ada").await;
         let path = operation.path(token);
         let path = path.replace("/search", "/search?query=word");
         let response = ada.call(operation.method, &path).json(body).send().await;
@@ -377,9 +388,9 @@ async fn only_the_members_of_a_chat_learn_who_reads_it() {
     let current = system.create_chat_in(application).await;
     let ada = user(&system, application, "ada").await;
     for chat in [&left, &current] {
-        system.create_message(chat, "first").await;
         join(&system, chat, "ada").await;
         join(&system, chat, "bob").await;
+        system.create_message(chat, "first").await;
     }
     let mut stream = follow(&system, application, "bob", "").await;
     stream.next().await.unwrap();
@@ -433,10 +444,10 @@ async fn in_a_large_chat_only_the_user_learns_of_a_read_position() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let application = application_of(&chat);
-    system.create_message(&chat, "first").await;
     for member in 0..51 {
         join(&system, &chat, &format!("user{member}")).await;
     }
+    system.create_message(&chat, "first").await;
     let mut own = follow(&system, application, "user0", "").await;
     let mut other = follow(&system, application, "user1", "").await;
     let reader = user(&system, application, "user0").await;

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 type Kind = (&'static str, &'static str, &'static str);
 
 /// The events of the log.
-const CHANGES: [Kind; 8] = [
+const CHANGES: [Kind; 9] = [
     ("chat.created", "Chat", "A new chat, as it is now."),
     ("chat.edited", "Chat", "An edited chat, as it is now."),
     (
@@ -18,10 +18,14 @@ const CHANGES: [Kind; 8] = [
         "DeletedChat",
         "A chat and its messages were deleted.",
     ),
-    ("message.created", "Message", "A new message, as it is now."),
+    (
+        "message.created",
+        "MessageWithUsers",
+        "A new message, as it is now.",
+    ),
     (
         "message.edited",
-        "Message",
+        "MessageWithUsers",
         "An edited message, as it is now.",
     ),
     (
@@ -29,7 +33,16 @@ const CHANGES: [Kind; 8] = [
         "DeletedMessage",
         "A message was deleted.",
     ),
-    ("member.joined", "ChatMember", "A user has joined a chat."),
+    (
+        "member.joined",
+        "ChangedMember",
+        "A user has joined a chat.",
+    ),
+    (
+        "member.changed",
+        "ChangedMember",
+        "A member has another role, or has muted or unmuted a chat. Other users learn only of roles.",
+    ),
     ("member.left", "ChatMember", "A user has left a chat."),
 ];
 /// Only in streams.

@@ -2,9 +2,9 @@
 //! `TenantId` only from here, so none of them can skip authentication. Then the request is admitted
 //! for its caller, and counts against the rate limits.
 //!
-//! Users can access only the routes whose handlers ask for a `ChatRequest` or a `CallerRequest`. To
-//! them, everything else looks as if it did not exist. `host_and_origin` protects a server without
-//! keys.
+//! Users can access only the routes whose handlers ask for a `ChatRequest`, a `UserRequest` or a
+//! `CallerRequest`. To them, everything else looks as if it did not exist. `host_and_origin`
+//! protects a server without keys.
 
 use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
@@ -12,6 +12,7 @@ use crate::credentials::{AccessCheck, Authorization, ParsedCredential};
 use crate::description::{Credentials, Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::limits;
+use crate::request::path::UserName;
 use crate::state::ApiState;
 use admission::Requester;
 use axum::extract::FromRequestParts;
@@ -20,8 +21,8 @@ use http::request::Parts;
 use model::command::Origin;
 use model::error::Error;
 use model::user_tokens::Issuer;
-use model::{Access, IdempotencyKey, KeyId, TenantId, User, UserId};
-use ops::{Action, Caller, Credential, Role};
+use model::{Access, IdempotencyKey, KeyId, Membership, TenantId, User, UserId};
+use ops::{Action, Actor, Caller, Credential};
 use process::settings::Auth;
 use serde_json::json;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ pub(crate) struct TenantRequest {
     /// The application's key that was sent.
     pub(crate) key: Option<KeyId>,
     access: Access,
+    /// That of the user in the chat of a `ChatRequest`.
+    membership: Option<Membership>,
     authorization: Authorization,
     /// The path and query as the client sent them.
     pub(crate) uri: Uri,
@@ -44,9 +47,11 @@ pub(crate) struct TenantRequest {
 }
 
 impl TenantRequest {
-    pub(crate) fn role(&self) -> Role<'_> {
-        let application = Role::Application(self.access);
-        self.user.as_ref().map_or(application, Role::User)
+    pub(crate) fn actor(&self) -> Actor<'_> {
+        match &self.user {
+            Some(user) => Actor::User(user, self.membership),
+            None => Actor::Application(self.access),
+        }
     }
 
     pub(crate) fn origin(&self) -> Origin {
@@ -100,7 +105,7 @@ impl Describe for TenantRequest {
     }
 }
 
-/// Like `TenantRequest`, but also from users. The handler passes on their `role` or name.
+/// Like `TenantRequest`, but also from users. The handler passes on their `actor` or name.
 pub(crate) struct CallerRequest(pub(crate) TenantRequest);
 
 impl FromRequestParts<Arc<ApiState>> for CallerRequest {
@@ -133,15 +138,14 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
         parts: &mut Parts,
         api: &Arc<ApiState>,
     ) -> Result<Self, HttpProblem> {
-        let CallerRequest(request) = CallerRequest::from_request_parts(parts, api).await?;
-        if request.user.is_some() {
+        let CallerRequest(mut request) = CallerRequest::from_request_parts(parts, api).await?;
+        if let Some(user) = &request.user {
             let [chat] = path_numbers(parts, [CHAT]).await?;
-            api.ops
-                .authorize_chat(request.id, request.role(), chat)
-                .await?;
+            let membership = api.ops.authorize_chat(request.id, user, chat).await?;
+            request.membership = Some(membership);
             request.context.record(|record| {
                 if let Some(access_check) = &mut record.access_check {
-                    access_check.chat = Some(chat);
+                    access_check.chat = Some((chat, membership.role));
                 }
             });
         }
@@ -152,6 +156,30 @@ impl FromRequestParts<Arc<ApiState>> for ChatRequest {
 impl Describe for ChatRequest {
     fn describe(route: &mut RouteDescription) {
         CallerRequest::describe(route);
+    }
+}
+
+/// A request for what belongs to the user in the path, also from that user.
+pub(crate) struct UserRequest(pub(crate) TenantRequest, pub(crate) User);
+
+impl FromRequestParts<Arc<ApiState>> for UserRequest {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        api: &Arc<ApiState>,
+    ) -> Result<Self, HttpProblem> {
+        let CallerRequest(request) = CallerRequest::from_request_parts(parts, api).await?;
+        let UserName(user) = UserName::from_request_parts(parts, api).await?;
+        request.actor().check(Action::SeeUser(&user))?;
+        Ok(Self(request, user))
+    }
+}
+
+impl Describe for UserRequest {
+    fn describe(route: &mut RouteDescription) {
+        CallerRequest::describe(route);
+        UserName::describe(route);
     }
 }
 
@@ -225,7 +253,7 @@ async fn authenticate_application(
     token: String,
 ) -> Result<TenantRequest, HttpProblem> {
     let request = authenticate(api, parts, token).await?;
-    request.role().check(Action::Manage)?;
+    request.actor().check(Action::Manage)?;
     Ok(request)
 }
 
@@ -270,12 +298,13 @@ async fn authenticate(
         user,
         key: caller.key,
         access: caller.access,
+        membership: None,
         authorization,
         uri: parts.uri.clone(),
         context,
     };
     if !parts.method.is_safe() {
-        request.role().check(Action::Write)?;
+        request.actor().check(Action::Write)?;
     }
     Ok(request)
 }

@@ -1,8 +1,8 @@
 //! Conditional requests (RFC 9110, 13): `ETag`, `If-Match` and `If-None-Match`.
 //!
 //! The tag of a message consists of the revisions of its fields, such as `"7-3"`. The tag of a chat
-//! has a third part, its number of messages: GET shows it, so it counts for `If-None-Match`. An
-//! edit does not depend on it, so `If-Match` ignores it.
+//! has a third part for what changes without an edit, such as its number of messages: GET shows it,
+//! so it counts for `If-None-Match`. An edit does not depend on it, so `If-Match` ignores it.
 
 use super::prefer::{MAX_WAIT_S, WAIT, WaitPreference};
 use super::refuse_header;
@@ -14,8 +14,9 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use model::command::Origin;
 use model::error::Error;
-use model::{FieldRevs, IfMatch, Rev};
+use model::{FieldRevs, Fingerprint, IfMatch, Rev};
 use ops::{ChangeOptions, MaybeStored};
+use serde::Serialize;
 use std::time::Duration;
 use wire::ProblemType;
 
@@ -33,9 +34,16 @@ impl From<&model::Message> for EntityTag {
 impl From<&model::Chat> for EntityTag {
     fn from(chat: &model::Chat) -> Self {
         let FieldRevs { text, metadata } = chat.field_revs;
-        let count = chat.messages_count;
-        Self(format!("{}-{}-{count}", text.get(), metadata.get()))
+        let shown = digest(&(chat.messages_count, chat.members_count));
+        Self(format!("{}-{}-{shown}", text.get(), metadata.get()))
     }
+}
+
+/// The same in every process.
+fn digest(shown: &impl Serialize) -> u64 {
+    let json = serde_json::to_vec(shown).expect("it has a JSON form");
+    let fingerprint = Fingerprint::of(&[&json]);
+    u64::from_be_bytes(std::array::from_fn(|at| fingerprint.as_bytes()[at]))
 }
 
 impl EntityTag {

@@ -5,7 +5,7 @@
 //! together, each with a suggested fix.
 
 use crate::error::{HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
-use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, User};
+use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, Role, User};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -326,6 +326,31 @@ impl Field for Access {
 
     fn schema() -> Value {
         json!({ "type": "string", "enum": [Self::Read.as_str(), Self::Write.as_str()] })
+    }
+}
+
+impl Field for bool {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let invalid =
+            |_| InvalidValue::new(format!("is {}", json_type(value)), "send true or false");
+        value.get().parse().map_err(invalid)
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "boolean" })
+    }
+}
+
+impl Field for Role {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let invalid =
+            |_| InvalidValue::new("is not a role", "send 'reader', 'member' or 'moderator'");
+        String::from_json(value)?.parse().map_err(invalid)
+    }
+
+    fn schema() -> Value {
+        let roles = [Self::Reader, Self::Member, Self::Moderator].map(Self::as_str);
+        json!({ "type": "string", "enum": roles })
     }
 }
 

@@ -261,6 +261,21 @@ pub(crate) fn encode(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
+/// The page of a list of users.
+pub(crate) struct UsersQuery {
+    pub(crate) after: Option<User>,
+    pub(crate) limit: u32,
+}
+
+impl RequestQuery for UsersQuery {
+    fn read(query: &mut QueryString) -> Self {
+        Self {
+            after: query.optional("after", "Only users after this one."),
+            limit: query.limit(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

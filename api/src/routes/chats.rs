@@ -37,6 +37,7 @@ impl RequestBody for NewChat {
         Self {
             name: fields.optional("name"),
             metadata: fields.optional("metadata"),
+hide_members: fields.about("Whether only moderators see the other members. It cannot be changed. Default: false.").optional("hide_members").unwrap_or(false),
         }
     }
 }

@@ -2,18 +2,20 @@
 
 use super::Route;
 use crate::error::HttpProblem;
-use crate::request::auth::TenantRequest;
+use crate::request::CountsForQuota;
+use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Field, Fields, RequestBody, whole_number};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
-use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
+use crate::request::query::{NoQuery, ParsedQuery, UsersQuery};
 use crate::responses::{self, ListResponse};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use model::{InvalidValue, User, clock};
+use model::{InvalidValue, MemberEdit, User, clock};
+use ops::Action;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use wire::{List, Member, UserToken};
 type MemberList = List<Member, String>;
 
 pub(super) fn routes() -> Vec<Route> {
-    routes!("users": issue_token, list_members, add_member, remove_member)
+    routes!("users": issue_token, list_members, set_member, remove_member)
 }
 
 struct NewToken {
@@ -64,17 +66,18 @@ impl RequestBody for NewToken {
     }
 }
 
-struct MembersQuery {
-    after: Option<User>,
-    limit: u32,
-}
+impl RequestBody for MemberEdit {
+    const NAME: &'static str = "MemberBody";
+    const ABOUT: &'static str = "The body is optional. A missing field is not changed.";
+    const CAN_BE_EMPTY: bool = true;
+    const CAN_BE_FORM: bool = true;
 
-impl RequestQuery for MembersQuery {
-    fn read(query: &mut QueryString) -> Self {
+    fn read(fields: &mut Fields<'_>) -> Self {
         Self {
-            after: query.optional("after", "Only names after this one."),
-            limit: query.limit(),
-        }
+role: fields.about("For a new member: `member`.").optional("role"),
+read_through: fields.about("It never falls, and is at most the last message. For a new member: the last message.").optional("read_through"),
+muted: fields.about("A muted chat does not count for the badge, and causes no `message.unread`.").optional("muted"),
+}
     }
 }
 
@@ -108,7 +111,9 @@ async fn issue_token(
     Ok(responses::json(StatusCode::OK, &token))
 }
 
-/// List the members of a chat by name, ascending.
+/// List the members of a chat by `user`, ascending.
+///
+/// In a chat with `hide_members`, readers and members get only themselves.
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats/{chat_number}/members",
@@ -116,48 +121,59 @@ async fn issue_token(
 )]
 async fn list_members(
     State(api): State<Arc<ApiState>>,
-    tenant: TenantRequest,
+    ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
-    ParsedQuery(MembersQuery { after, limit }): ParsedQuery<MembersQuery>,
+    ParsedQuery(UsersQuery { after, limit }): ParsedQuery<UsersQuery>,
 ) -> Result<ListResponse, HttpProblem> {
+    let actor = tenant.actor();
     let page = api
         .ops
-        .members(tenant.id, chat, after.as_ref(), limit)
+        .members(tenant.id, actor, chat, after.as_ref(), limit)
         .await?;
+    let users = page.data.iter().map(|member| member.user.clone());
+    let mut profiles = api.ops.profiles_of(tenant.id, users.collect()).await?;
+    let members = page.data.into_iter().map(|member| {
+        let profile = profiles.remove(&member.user).unwrap_or_default();
+        let shows_muted = actor.may(Action::SeeUser(&member.user));
+        Member::new(member, profile, shows_muted)
+    });
     let next = page.next.map(String::from);
     Ok(ListResponse::of::<Member, _>(
         &tenant.uri,
         limit,
-        page.data,
+        members.collect(),
         next,
     ))
 }
 
-/// Add a user to a chat.
+/// Add a user to a chat, or change a member.
 ///
-/// The user can then read the whole chat, send messages to it, and change or delete own messages.
-/// A chat can have 100,000 members.
+/// Only the backend adds members and names moderators. Users set their own `muted` and `read_through`; moderators make
+/// members readers and back. A chat can have 100,000 members, and a user 50,000 chats.
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",
     responses((status = 204, description = "The user is a member.")),
 )]
-async fn add_member(
+async fn set_member(
     State(api): State<Arc<ApiState>>,
-    tenant: TenantRequest,
+    ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
     UserName(user): UserName,
     _: NoQuery,
-    _: AlreadyIdempotent,
-    _: NoBody,
+    _: (AlreadyIdempotent, CountsForQuota),
+    ParsedBody(edit): ParsedBody<MemberEdit>,
 ) -> Result<Response, HttpProblem> {
-    api.ops.add_member(tenant.id, chat, &user).await?;
+    api.ops
+        .set_member(tenant.id, tenant.actor(), chat, &user, edit)
+        .await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Remove a user from a chat.
 ///
-/// This ends the user's access within five seconds, also that of open streams.
+/// This ends the user's access within five seconds, also that of open streams. Users can leave a chat, and
+/// moderators can remove members and readers.
 #[utoipa::path(
     delete,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",
@@ -165,12 +181,14 @@ async fn add_member(
 )]
 async fn remove_member(
     State(api): State<Arc<ApiState>>,
-    tenant: TenantRequest,
+    ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
     UserName(user): UserName,
     _: NoQuery,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    api.ops.remove_member(tenant.id, chat, &user).await?;
+    api.ops
+        .remove_member(tenant.id, tenant.actor(), chat, &user)
+        .await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -189,7 +189,7 @@ async fn create_message(
     CreateHeaders(key, wait): CreateHeaders,
     ParsedBody(message): ParsedBody<NewMessage>,
 ) -> Result<Response, HttpProblem> {
-    let message = message.sent_by(tenant.role())?;
+    let message = message.sent_by(tenant.actor())?;
     let (key, origin) = (tenant.own_key(key), tenant.origin());
     let message = api
         .ops
@@ -273,11 +273,14 @@ async fn list_messages(
         Window::After(_) => "after",
     };
     let page = api.ops.messages(tenant.id, chat, window, limit).await?;
+    let authors = page.data.iter().filter_map(model::Message::author);
+    let profiles = api.ops.profiles_of(tenant.id, authors.collect()).await?;
     let data = page.data.into_iter().map(Message::from).collect();
     let list = MessageList {
         data,
         next: page.next.map(Number::get),
         complete_through: page.complete_through,
+        users: profiles.into_iter().collect(),
     };
     let mut response = ListResponse::new(&list);
     if let Some(next) = list.next {
@@ -339,7 +342,7 @@ async fn edit_message(
     EditBody(edit): EditBody<MessageEdit>,
 ) -> Result<Response, HttpProblem> {
     api.ops
-        .authorize_change(tenant.id, tenant.role(), chat, number, Action::EditMessage)
+        .authorize_change(tenant.id, tenant.actor(), chat, number, Action::EditMessage)
         .await?;
     let (key, wait, path) = (tenant.own_key(key), headers.wait, tenant.uri.path());
     let Some(mut edit) = edit else {
@@ -382,7 +385,7 @@ async fn delete_message(
     api.ops
         .authorize_change(
             tenant.id,
-            tenant.role(),
+            tenant.actor(),
             chat,
             number,
             Action::DeleteMessage,

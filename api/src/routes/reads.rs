@@ -2,11 +2,11 @@
 
 use super::Route;
 use crate::error::HttpProblem;
-use crate::request::auth::{CallerRequest, ChatRequest};
+use crate::request::auth::{ChatRequest, UserRequest};
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::AlreadyIdempotent;
-use crate::request::path::{ChatNumber, UserName};
+use crate::request::path::ChatNumber;
 use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::ListResponse;
 use crate::state::ApiState;
@@ -66,13 +66,9 @@ impl RequestQuery for ChatsQuery {
 )]
 async fn list_chats_of_user(
     State(api): State<Arc<ApiState>>,
-    CallerRequest(tenant): CallerRequest,
-    UserName(user): UserName,
-    // The chats of another user are not found, whatever the query is.
-    query: Result<ParsedQuery<ChatsQuery>, HttpProblem>,
+    UserRequest(tenant, user): UserRequest,
+    ParsedQuery(ChatsQuery { after, limit }): ParsedQuery<ChatsQuery>,
 ) -> Result<ListResponse, HttpProblem> {
-    tenant.role().check(Action::ListChatsOf(&user))?;
-    let ParsedQuery(ChatsQuery { after, limit }) = query?;
     let page = api
         .ops
         .chats_of_member(tenant.id, &user, after, limit)
@@ -101,7 +97,7 @@ async fn mark_read(
     _: AlreadyIdempotent,
     ParsedBody(ReadPosition { through }): ParsedBody<ReadPosition>,
 ) -> Result<Response, HttpProblem> {
-    let user = tenant.role().acting_user()?;
+    let user = tenant.actor().acting_user()?;
     api.ops.mark_read(tenant.id, chat, user, through).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -123,7 +119,8 @@ async fn report_typing(
     _: AlreadyIdempotent,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
-    let user = tenant.role().acting_user()?;
+    let user = tenant.actor().acting_user()?;
+    tenant.actor().check(Action::Send)?;
     let key = format!("typing:{}:{chat}", UserId::of(&tenant.token, user.as_str()));
     let rate = Rate::per_second(1).expect("the rate is valid");
     if api.limiter.take(&key, rate, clock::now()).await.allowed {

@@ -65,11 +65,13 @@ pub(super) async fn search(
     let (page, per_page) = (u64::from(input.page), u64::from(input.per_page));
     let is_newest = matches!(input.sort, Sort::Newest { .. });
     let found = api.ops.search(tenant.id, chat, input).await?;
+    let authors = found.messages.iter().filter_map(|hit| hit.message.author());
+    let profiles = api.ops.profiles_of(tenant.id, authors.collect()).await?;
     let total_pages = found.total.min(MAX_DEPTH).div_ceil(per_page);
     let messages = found.messages.into_iter().map(|hit| FoundMessage {
         message_number: hit.message.number.get(),
         message: hit.message.into(),
-        score: tenant.role().may(Action::SeeScores).then_some(hit.score),
+        score: tenant.actor().may(Action::SeeScores).then_some(hit.score),
         highlight: hit.highlight,
     });
     let result = SearchResult {
@@ -80,6 +82,7 @@ pub(super) async fn search(
         page,
         per_page,
         messages: messages.collect(),
+        users: profiles.into_iter().collect(),
         next: found.next.map(cursor),
     };
     let mut response = ListResponse::new(&result);

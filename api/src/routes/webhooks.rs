@@ -4,7 +4,7 @@ use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::{NoBody, ParsedBody};
-use crate::request::fields::{Field, Fields, RequestBody, json_type};
+use crate::request::fields::{Field, Fields, RequestBody};
 use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
 use crate::request::path::SentWebhookId;
 use crate::request::query::NoQuery;
@@ -68,18 +68,6 @@ impl Field for WebhookUrl {
     fn schema() -> Value {
         let about = "The https URL of a public host. Others are only possible in networks that the operator of the server allows.";
         json!({ "type": "string", "format": "uri", "maxLength": Self::MAX_LENGTH, "description": about })
-    }
-}
-
-impl Field for bool {
-    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let invalid =
-            |_| InvalidValue::new(format!("is {}", json_type(value)), "send true or false");
-        value.get().parse().map_err(invalid)
-    }
-
-    fn schema() -> Value {
-        json!({ "type": "boolean" })
     }
 }
 

@@ -16,7 +16,14 @@ pub(crate) async fn create(
     metadata: Option<Json>,
 ) -> Result<()> {
     let accepted = application
-        .create_chat(&NewChat { name, metadata }, &random_idempotency_key())
+        .create_chat(
+            &NewChat {
+                name,
+                metadata,
+                ..NewChat::default()
+            },
+            &random_idempotency_key(),
+        )
         .await?
         .body;
     output.print(&accepted, |_| format!("chat {}", accepted.number))

@@ -67,9 +67,11 @@ pub(super) fn complete_through(page: &MessageList, after: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wire::Users;
 
     fn page(next: Option<u64>, complete_through: u64) -> MessageList {
         MessageList {
+            users: Users::default(),
             data: vec![],
             next,
             complete_through,

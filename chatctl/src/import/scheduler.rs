@@ -183,6 +183,7 @@ impl Scheduler {
             NewChat {
                 name: chat.name,
                 metadata: chat.metadata,
+                ..NewChat::default()
             },
         ));
         self.queues.push(ChatQueue {

@@ -1,5 +1,4 @@
-//! The store: `Applications`, `Members`, `Reader`, `GlobalReader`, `Writer`, `ChangeLog`,
-//! `Webhooks`, `Sequences`, `Upkeep` and `Commits` in SQL.
+//! The store: `Store`, `Writer` and `Commits` in SQL.
 //!
 //! One implementation for SQLite, MySQL, MariaDB and Vitess. Apart from opening and migrating a
 //! database, all differences are in `Dialect`. Statements use no RETURNING and no INSERT IGNORE: a
@@ -11,8 +10,10 @@
 
 mod applications;
 mod bind;
+mod change_items;
 mod change_log;
 mod changes;
+mod cleanups;
 mod commits;
 mod decode;
 mod dialect;
@@ -31,6 +32,7 @@ mod members;
 mod mysql;
 mod numbers;
 mod pool;
+mod profiles;
 mod purge;
 mod purge_cursors;
 mod read_positions;

@@ -1,6 +1,6 @@
 //! Changes of chats and messages, and their places in the log of their application.
 
-use crate::{AppId, Chat, Message, Millis, Number, Rev, Uid, User};
+use crate::{AppId, Chat, Message, Millis, Number, Rev, Role, Uid, User};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -9,10 +9,26 @@ use std::fmt;
 pub struct Change {
     pub kind: ChangeKind,
     pub chat: Number,
-    /// The message that changed.
-    pub message: Option<Number>,
-    /// The user who joined the chat (`Created`) or left it (`Deleted`).
-    pub user: Option<User>,
+    pub subject: Subject,
+}
+
+/// What has changed in a chat.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Chat,
+    Message(Number),
+    /// A member has joined (`Created`), was changed, or has left (`Deleted`).
+    Member(ChangedMember),
+}
+
+/// A member right after a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangedMember {
+    pub user: User,
+    pub role: Role,
+    pub muted: bool,
+    /// Other users do not learn of this change.
+    pub is_private: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,11 +88,7 @@ pub enum ChangedObject {
     Chat(Chat),
     Message(Message),
     Deleted(DeletedObject),
-    /// A user who has joined or left a chat.
-    Member {
-        chat: Number,
-        user: User,
-    },
+    Member { chat: Number, member: ChangedMember },
 }
 
 /// What is left of a chat or message that was deleted, or whose chat or application was.
@@ -97,6 +109,15 @@ impl ChangedObject {
             Self::Message(message) => Some((message.chat, Some(message.number))),
             Self::Deleted(deleted) => Some((deleted.chat, deleted.message)),
             Self::Member { .. } => None,
+        }
+    }
+
+    /// The user whose profile is shown with this.
+    pub fn shown_user(&self) -> Option<User> {
+        match self {
+            Self::Message(message) => message.author(),
+            Self::Member { member, .. } => Some(member.user.clone()),
+            Self::Chat(_) | Self::Deleted(_) => None,
         }
     }
 

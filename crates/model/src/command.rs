@@ -63,6 +63,8 @@ pub struct CreateChat {
     pub name: Option<Name>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Metadata>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hide_members: bool,
     pub accepted_at: Millis,
 }
 

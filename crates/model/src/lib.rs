@@ -24,10 +24,12 @@ mod system_id;
 pub mod testing;
 mod text;
 pub mod user_tokens;
+mod users;
 mod webhooks;
 
 pub use changes::{
-    Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Signal, SignalKind,
+    Change, ChangeKind, ChangedMember, ChangedObject, DeletedObject, EventId, LoggedChange, Signal,
+    SignalKind, Subject,
 };
 pub use fixed_fields::FixedFields;
 pub use ids::{
@@ -37,11 +39,12 @@ pub use ids::{
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{
-    Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Member, MemberChat, Message,
-    Page, Quota, State, Usage, text_bytes,
+    Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, MemberChat, Message, Page,
+    Quota, State, Usage, text_bytes,
 };
 pub use partitions::Partitions;
 pub use pools::PoolKind;
 pub use system_id::SystemId;
-pub use text::{Author, Content, IdempotencyKey, InvalidValue, Name, User};
+pub use text::{Author, Content, IdempotencyKey, Image, InvalidValue, Name, User};
+pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};
 pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};

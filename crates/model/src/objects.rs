@@ -1,4 +1,4 @@
-//! The objects that clients see: applications and their keys, chats, messages, members and gaps.
+//! The objects that clients see: applications and their keys, chats, messages and gaps.
 
 use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
@@ -102,7 +102,9 @@ pub struct Chat {
     pub uid: Uid,
     pub name: Option<Name>,
     pub metadata: Option<Metadata>,
+    pub hide_members: bool,
     pub messages_count: u64,
+    pub members_count: u64,
     pub rev: Rev,
     pub field_revs: FieldRevs,
     pub created_at: Millis,
@@ -128,6 +130,12 @@ pub struct Message {
 }
 
 impl Message {
+    /// The author as a user, to look up a profile.
+    pub fn author(&self) -> Option<User> {
+        let author = self.fixed.author.clone()?;
+        Some(User::from_stored(author.into()))
+    }
+
     /// The size of a message with these fields, as quotas count it.
     pub fn text_bytes(
         content: Option<&Content>,
@@ -142,14 +150,6 @@ impl Message {
     pub fn would_be_empty(content: &Content, metadata: Option<&Metadata>) -> bool {
         content.is_blank() && metadata.is_none_or(Metadata::is_empty)
     }
-}
-
-/// A user who can read and write a chat.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
-    pub user: User,
-    /// The number of the last message that the user has read; 0 if none.
-    pub read_through: u64,
 }
 
 /// A live chat as one of its members sees it.

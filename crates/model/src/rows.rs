@@ -27,10 +27,18 @@ pub struct ChatRow {
     pub name_rev: Rev,
     pub metadata: Option<Metadata>,
     pub metadata_rev: Rev,
+    pub hide_members: bool,
     pub state: State,
     pub rev: Rev,
     pub created_at: Millis,
     pub updated_at: Millis,
+}
+
+/// What readers see of a chat besides its row.
+#[derive(Clone, Copy, Debug)]
+pub struct ChatTotals {
+    pub messages_count: u64,
+    pub members_count: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +74,7 @@ impl ChatRow {
             name_rev: Rev::CREATED,
             metadata: None,
             metadata_rev: Rev::CREATED,
+            hide_members: false,
             state: State::Live,
             rev: Rev::CREATED,
             created_at: at,
@@ -74,7 +83,7 @@ impl ChatRow {
     }
 
     /// A live chat as a reader sees it; `None` for stubs and deleted ones.
-    pub fn into_live(self, messages_count: u64) -> Option<Chat> {
+    pub fn into_live(self, totals: ChatTotals) -> Option<Chat> {
         let field_revs = self.field_revs();
         let (Some(uid), State::Live) = (self.uid, self.state) else {
             return None;
@@ -84,7 +93,9 @@ impl ChatRow {
             uid,
             name: self.name,
             metadata: self.metadata,
-            messages_count,
+            hide_members: self.hide_members,
+            messages_count: totals.messages_count,
+            members_count: totals.members_count,
             rev: self.rev,
             field_revs,
             created_at: self.created_at,
@@ -299,10 +310,23 @@ pub struct LedgerEntry {
     pub change: Count,
 }
 
+impl LedgerEntry {
+    /// For rows that count only with their bytes, which change from `before` to `after`.
+    pub fn of_bytes(counted: CountKey, before: usize, after: usize) -> Self {
+        let bytes = Count::of_row(true, after).bytes - Count::of_row(true, before).bytes;
+        Self {
+            counted,
+            change: Count { n: 0, bytes },
+        }
+    }
+}
+
 /// Identifies a count by what it counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CountKey {
+    /// Its bytes include those of the profiles.
     ChatsOf(AppId),
+    /// Its bytes include those of the members of the chat.
     MessagesOf(ChatKey),
     /// All messages of an application, and the bytes of its chats and messages. This is the sum of
     /// the other counts, which a fold updates together with them, so the ledger has no entries for

@@ -129,7 +129,7 @@ fn parse_short_text(text: String) -> Result<String, InvalidValue> {
 macro_rules! text_type {
     ($(#[$doc:meta])* $name:ident, $parse:expr) => {
         $(#[$doc])*
-        #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(transparent)]
         pub struct $name(String);
 
@@ -185,6 +185,19 @@ text_type!(
     }
 );
 text_type!(
+    /// Where the picture of a user is, usually a URL: 1 to 2,000 characters. The server never
+    /// fetches it.
+    Image,
+    |text| {
+        refuse_nul(&text)?;
+        let characters = text.chars().count();
+        if !(1..=Image::MAX_CHARACTERS).contains(&characters) {
+            return Err(InvalidValue::new(format!("has {characters} characters"), "send a URL of 1 to 2000 characters, or null"));
+        }
+        Ok(text)
+    }
+);
+text_type!(
     /// The text of a message: at most 10,000 characters and 40,000 bytes of UTF-8. Only a message
     /// with metadata can do without text.
     Content,
@@ -230,6 +243,10 @@ impl IdempotencyKey {
 
 impl Name {
     pub const MAX_CHARACTERS: usize = 200;
+}
+
+impl Image {
+    pub const MAX_CHARACTERS: usize = 2_000;
 }
 
 impl Content {

@@ -46,15 +46,18 @@ pub async fn fold(upkeep: &dyn Upkeep, budget: Duration) -> Result<u64> {
 }
 
 /// Deletes the rows that are still live in deleted chats and applications, and removes them from
-/// the index. Then removes the remaining rows of applications that were deleted a while ago, keys
-/// that were revoked or expired 30 days ago, and results of conditions that are as old. Returns the
-/// number of rows. Each of these three jobs stops after `budget`, and the next call continues it.
+/// the index. Then removes what belonged to them, the remaining rows of applications that were
+/// deleted a while ago, keys that were revoked or expired 30 days ago, and results of conditions
+/// that are as old. Returns the number of rows. Each of these four jobs stops after `budget`, and
+/// the next call continues it.
 pub async fn purge(
     upkeep: &dyn Upkeep,
     publisher: &dyn Publisher,
     budget: Duration,
 ) -> Result<u64> {
     let purged = repeat_within(budget, || purge_step(upkeep, publisher)).await?;
+    let leftovers = || none_if_zero(retry(|| upkeep.clean_up(PURGE_ROWS, clock::now())));
+    let purged = purged + repeat_within(budget, leftovers).await?;
     let before = clock::now().plus(-REMOVE_AFTER_MS);
     let applications = || none_if_zero(retry(move || upkeep.remove(PURGE_ROWS, before)));
     let removed = repeat_within(budget, applications).await?;

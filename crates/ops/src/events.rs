@@ -1,7 +1,7 @@
 //! Following the events of an application. `live` distributes them.
 
 use crate::Ops;
-use crate::live::{Listener, Membership};
+use crate::live::{Listener, Memberships};
 use model::error::Result;
 use model::{EventId, TenantId, User};
 
@@ -18,8 +18,8 @@ impl Ops {
         let (members, reading) = (&self.ports.store, &self.hub.catching_up);
         Ok(match user {
             Some(user) => {
-                let membership = Membership::new(members.clone(), reading.clone(), tenant, user);
-                listener.of_user(membership)
+                let memberships = Memberships::new(members.clone(), reading.clone(), tenant, user);
+                listener.of_user(memberships)
             }
             None => listener,
         })

@@ -9,7 +9,7 @@ mod event;
 mod feed;
 mod hub;
 mod listener;
-mod membership;
+mod memberships;
 mod signals;
 #[cfg(test)]
 mod tests;
@@ -19,7 +19,7 @@ pub(crate) use event::PageSize;
 pub use event::{Event, EventObject};
 pub(crate) use hub::Hub;
 pub use listener::{Listener, Next};
-pub(crate) use membership::Membership;
+pub(crate) use memberships::Memberships;
 
 use crate::budget::{none_if_zero, repeat_within};
 use model::error::Result;

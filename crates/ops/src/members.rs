@@ -1,11 +1,15 @@
 //! Users: their memberships, what they have read, and the look-ups that `rights` needs.
 
-use crate::rights::{Action, Role};
+use crate::requests::growth;
+use crate::rights::{Action, Actor};
 use crate::{Authorship, NewMessage, Ops};
-use model::error::Result;
-use model::{Member, MemberChat, Number, Page, Signal, SignalKind, TenantId, User};
-use ports::Notification;
+use model::error::{Error, Result};
+use model::{
+    Member, MemberChat, MemberEdit, Membership, Number, Page, Role, Signal, SignalKind, TenantId,
+    User,
+};
 use ports::retry::retry_conflicts;
+use ports::{MemberLimits, Notification};
 use std::time::Duration;
 
 /// How long a user's change waits for a message that is accepted but not stored yet: only then is
@@ -14,41 +18,70 @@ const AUTHOR_WAIT: Duration = Duration::from_secs(5);
 /// In a chat with more members, only the user learns of a read position. Otherwise one message
 /// would cause as many events as the square of their number.
 const MAX_READ_AUDIENCE: u64 = 50;
-const MAX_MEMBERS: u64 = 100_000;
+pub(crate) const MEMBER_LIMITS: MemberLimits = MemberLimits {
+    members_of_chat: 100_000,
+    chats_of_user: 50_000,
+};
 
 impl Ops {
-    /// Gives a user access to a chat, which may be accepted but not stored yet.
-    pub async fn add_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<()> {
-        self.chat(tenant, chat).await?;
+    /// Gives a user access to a chat, which may be accepted but not stored yet, or changes the
+    /// member.
+    pub async fn set_member(
+        &self,
+        tenant: TenantId,
+        actor: Actor<'_>,
+        chat: Number,
+        user: &User,
+        edit: MemberEdit,
+    ) -> Result<()> {
+        let stored = self.chat(tenant, chat).await?.stored().ok();
+        let check = |role: Option<Role>| {
+            actor.check(Action::SetMember(user, role, edit))?;
+            let added = role.map_or(Member::text_bytes(user), |_| 0);
+            self.check_quota(tenant, growth(0, added))
+        };
         let store = &self.ports.store;
-        let add = || store.add_member(tenant, chat, user, MAX_MEMBERS);
-        if retry_conflicts(add).await? {
-            self.notify_of_changes(tenant);
+        let set = || store.set_member(tenant, chat, user, edit, MEMBER_LIMITS, &check);
+        if let Some(through) = retry_conflicts(set).await? {
+            let members = stored.map_or(0, |chat| chat.members_count);
+            self.signal_read(tenant, chat, user, through, members);
         }
+        self.notify_of_changes(tenant);
         Ok(())
     }
 
     /// Ends the access of a user to a chat, also in open streams.
-    pub async fn remove_member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<()> {
+    pub async fn remove_member(
+        &self,
+        tenant: TenantId,
+        actor: Actor<'_>,
+        chat: Number,
+        user: &User,
+    ) -> Result<()> {
+        let check = |role| actor.check(Action::RemoveMember(user, role));
         let store = &self.ports.store;
-        let remove = || store.remove_member(tenant, chat, user);
-        if retry_conflicts(remove).await? {
-            self.notify_of_changes(tenant);
-        }
+        retry_conflicts(|| store.remove_member(tenant, chat, user, &check)).await?;
+        self.notify_of_changes(tenant);
         Ok(())
     }
 
-    /// The members of a chat, in the order of their names.
+    /// The members of a chat that the caller may see, in the order of their names.
     pub async fn members(
         &self,
         tenant: TenantId,
+        actor: Actor<'_>,
         chat: Number,
         after: Option<&User>,
         limit: u32,
     ) -> Result<Page<Member, User>> {
         self.chat(tenant, chat).await?;
         let store = &self.ports.store;
-        store.members(tenant, chat, after, limit).await
+        let Some(user) = actor.user().filter(|_| !actor.may(Action::SeeMembers)) else {
+            return store.members(tenant, chat, after, limit).await;
+        };
+        let own = store.member(tenant, chat, user).await?;
+        let data = own.into_iter().filter(|_| Some(user) > after).collect();
+        Ok(Page { data, next: None })
     }
 
     fn notify_of_changes(&self, tenant: TenantId) {
@@ -56,18 +89,16 @@ impl Ops {
         self.ports.notifier.notify(notification);
     }
 
-    /// Fails unless the caller may read a chat and write in it.
+    /// Fails unless the user may access a chat.
     pub async fn authorize_chat(
         &self,
         tenant: TenantId,
-        role: Role<'_>,
+        user: &User,
         chat: Number,
-    ) -> Result<()> {
-        let is_member = match role.user() {
-            Some(user) => self.ports.store.is_member(tenant, chat, user).await?,
-            None => false,
-        };
-        role.check(Action::UseChat { is_member })
+    ) -> Result<Membership> {
+        let membership = self.ports.store.membership(tenant, chat, user).await?;
+        Actor::User(user, membership).check(Action::UseChat)?;
+        membership.ok_or(Error::NotFound)
     }
 
     /// The live chats of a user with numbers above `after`, ascending.
@@ -91,17 +122,29 @@ impl Ops {
         through: Number,
     ) -> Result<()> {
         let store = &self.ports.store;
-        let is_private = store.members_count(tenant, chat).await? > MAX_READ_AUDIENCE;
+        let members = store.members_count(tenant, chat).await?;
         if let Some(through) = store
             .raise_read_through(tenant, chat, user, through)
             .await?
         {
-            let read = signal(tenant, chat, user, SignalKind::Read { through });
-            self.ports
-                .notifier
-                .notify(Signal { is_private, ..read }.into());
+            self.signal_read(tenant, chat, user, through, members);
         }
         Ok(())
+    }
+
+    fn signal_read(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        user: &User,
+        through: Number,
+        members: u64,
+    ) {
+        let read = Signal {
+            is_private: members > MAX_READ_AUDIENCE,
+            ..signal(tenant, chat, user, SignalKind::Read { through })
+        };
+        self.ports.notifier.notify(read.into());
     }
 
     /// Tells those who follow a chat at the moment that a user is typing there.
@@ -114,17 +157,21 @@ impl Ops {
     pub async fn authorize_change(
         &self,
         tenant: TenantId,
-        role: Role<'_>,
+        actor: Actor<'_>,
         chat: Number,
         number: Number,
         action: fn(Authorship) -> Action<'static>,
     ) -> Result<()> {
+        actor.check(action(Authorship::Own))?;
         // The message is read only if its author matters.
-        let Some(user) = role.user().filter(|_| !role.may(action(Authorship::Other))) else {
+        let Some(user) = actor
+            .user()
+            .filter(|_| !actor.may(action(Authorship::Other)))
+        else {
             return Ok(());
         };
         let message = self.message(tenant, chat, number, AUTHOR_WAIT).await?;
-        role.check(action(Authorship::of(&message.stored()?, user)))
+        actor.check(action(Authorship::of(&message.stored()?, user)))
     }
 }
 
@@ -140,11 +187,12 @@ fn signal(tenant: TenantId, chat: Number, user: &User, kind: SignalKind) -> Sign
 
 impl NewMessage {
     /// The message as this caller may send it. A user is its author, whatever author it names.
-    pub fn sent_by(mut self, role: Role<'_>) -> Result<Self> {
+    pub fn sent_by(mut self, actor: Actor<'_>) -> Result<Self> {
+        actor.check(Action::Send)?;
         if self.created_at.is_some() {
-            role.check(Action::ImportMessage)?;
+            actor.check(Action::ImportMessage)?;
         }
-        if let Some(user) = role.user() {
+        if let Some(user) = actor.user() {
             self.fixed.author = Some(user.into());
         }
         Ok(self)

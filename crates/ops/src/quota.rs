@@ -30,16 +30,19 @@ impl Ops {
     /// Refuses a request that would exceed the quota. A retry is not refused: it gets the result of
     /// the first request, which may have been accepted.
     pub(crate) async fn enforce_quota(&self, request: &NumberRequest) -> Result<()> {
-        let Some(known) = self.known.get(request.tenant) else {
-            return Ok(());
-        };
-        let Some(exceeded) = exceeded(known.quota, known.used, request.adds) else {
-            return Ok(());
-        };
-        if self.is_retry(request).await? {
-            return Ok(());
+        match self.check_quota(request.tenant, request.adds) {
+            Err(_) if self.is_retry(request).await? => Ok(()),
+            checked => checked,
         }
-        tracing::info!(app.id = request.tenant.app().get(), error = %exceeded, "refused: quota exceeded");
+    }
+
+    /// Fails if the application may not store as much more.
+    pub(crate) fn check_quota(&self, tenant: TenantId, adds: Usage) -> Result<()> {
+        let known = self.known.get(tenant);
+        let Some(exceeded) = known.and_then(|known| exceeded(known.quota, known.used, adds)) else {
+            return Ok(());
+        };
+        tracing::info!(app.id = tenant.app().get(), error = %exceeded, "the quota is exceeded");
         Err(exceeded)
     }
 }

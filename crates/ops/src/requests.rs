@@ -18,6 +18,8 @@ pub struct NewChat {
     pub name: Option<Name>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Metadata>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hide_members: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -79,7 +81,11 @@ pub(crate) enum Modification {
 
 impl NewChat {
     pub(crate) fn usage(&self) -> Usage {
-        let Self { name, metadata } = self;
+        let Self {
+            name,
+            metadata,
+            hide_members: _,
+        } = self;
         Usage {
             chats: 1,
             messages: 0,
@@ -147,12 +153,13 @@ impl NewObject {
         accepted_at: Millis,
     ) -> Command {
         match self {
-            Self::Chat(app, NewChat { name, metadata }) => Command::CreateChat(CreateChat {
+            Self::Chat(app, new) => Command::CreateChat(CreateChat {
                 key: app.chat(number),
                 uid,
                 fingerprint,
-                name,
-                metadata,
+                name: new.name,
+                metadata: new.metadata,
+                hide_members: new.hide_members,
                 accepted_at,
             }),
             Self::Message(chat, new) => Command::CreateMessage(CreateMessage {
@@ -221,7 +228,7 @@ fn chat_bytes(name: &Option<Name>, metadata: &Option<Metadata>) -> usize {
     text_bytes([name.as_ref().map(Name::as_str), metadata])
 }
 
-fn growth(bytes_before: usize, bytes_after: usize) -> Usage {
+pub(crate) fn growth(bytes_before: usize, bytes_after: usize) -> Usage {
     Usage {
         bytes: bytes_after.saturating_sub(bytes_before) as u64,
         ..Usage::default()

@@ -1,17 +1,18 @@
 //! Who may do what in an application.
 //!
-//! `Role::check` decides, given the facts; it looks nothing up. The events that a user gets follow
-//! from the memberships at the time of each event, which `live/membership.rs` keeps.
+//! `Actor::check` decides, given the facts; it looks nothing up. A test compares its decisions with
+//! the table in `docs/users.md`. The events that a user gets are selected in `live/memberships.rs`.
 
 use model::error::{Error, Result};
-use model::{Access, InvalidValue, Message, User};
+use model::{Access, InvalidValue, MemberEdit, Membership, Message, Role, User};
 
 /// As whom an authenticated caller acts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role<'a> {
+pub enum Actor<'a> {
     /// A key of the application. Administrators have write access.
     Application(Access),
-    User(&'a User),
+    /// A user, with the membership in the chat that the request is for, if there is one.
+    User(&'a User, Option<Membership>),
 }
 
 /// What a caller wants to do, with the facts that the decision needs.
@@ -19,17 +20,23 @@ pub enum Role<'a> {
 pub enum Action<'a> {
     /// Any request that may change something. The other actions are checked in addition.
     Write,
-    /// Any request that is not meant for users, such as those for keys, members and webhooks.
+    /// Any request that is not meant for users, such as those for keys, profiles and webhooks.
     Manage,
-    /// Read a chat, or write in it.
-    UseChat {
-        is_member: bool,
-    },
+    /// Any request for a chat. The other actions are checked in addition.
+    UseChat,
+    /// Send a message, type or react.
+    Send,
     EditMessage(Authorship),
     DeleteMessage(Authorship),
     /// Send a message with a `created_at`.
     ImportMessage,
-    ListChatsOf(&'a User),
+    /// See who else is in the chat.
+    SeeMembers,
+    /// Add or change a member, who has this role now.
+    SetMember(&'a User, Option<Role>, MemberEdit),
+    RemoveMember(&'a User, Option<Role>),
+    /// See the chats of a user, the whole profile, and whether a chat is muted.
+    SeeUser(&'a User),
     /// Report what a user has read, or that a user is typing.
     ActAsUser,
     /// Scores of a search depend on messages in all chats.
@@ -57,42 +64,22 @@ impl Authorship {
     }
 }
 
-impl<'a> Role<'a> {
-    /// Fails if this role may not do that. What users cannot access looks to them as if it did not
+impl<'a> Actor<'a> {
+    /// Fails if this actor may not do that. What users cannot access looks to them as if it did not
     /// exist.
     pub fn check(self, action: Action<'_>) -> Result<()> {
-        let user = match (self, action) {
+        match (self, action) {
             (Self::Application(Access::Read), Action::Write) => {
-                let why = "this key can only read; send a key whose access is 'write'";
-                return Err(Error::Forbidden(why));
+                forbidden("this key can only read; send a key whose access is 'write'")
             }
             (Self::Application(_), Action::ActAsUser) => {
-                return Err(Error::Forbidden(
-                    "this needs the token of a user, not a key",
-                ));
+                forbidden("this needs the token of a user, not a key")
             }
-            (Self::Application(_), _) => return Ok(()),
-            (Self::User(user), _) => user,
-        };
-        match action {
-            Action::Write | Action::ActAsUser | Action::UseChat { is_member: true } => Ok(()),
-            Action::ListChatsOf(other) if other == user => Ok(()),
-            Action::EditMessage(Authorship::Own)
-            | Action::DeleteMessage(Authorship::Own | Authorship::Redacted) => Ok(()),
-            Action::EditMessage(Authorship::Redacted) => Err(Error::Forbidden(
-                "the backend has replaced the text of this message, so its author cannot edit it",
-            )),
-            Action::EditMessage(Authorship::Other) | Action::DeleteMessage(Authorship::Other) => {
-                Err(Error::Forbidden("users can change only their own messages"))
-            }
-            Action::ImportMessage => {
-                let problem = InvalidValue::new("needs the application's key", "leave it out");
-                Err(Error::invalid("created_at", problem))
-            }
-            Action::Manage
-            | Action::UseChat { is_member: false }
-            | Action::ListChatsOf(_)
-            | Action::SeeScores => Err(Error::NotFound),
+            (Self::Application(_), _) => Ok(()),
+            (Self::User(..), Action::Write | Action::ActAsUser) => Ok(()),
+            (Self::User(user, _), Action::SeeUser(other)) if other == user => Ok(()),
+            (Self::User(_, None), _) => Err(Error::NotFound),
+            (Self::User(user, Some(membership)), _) => check_member(user, membership, action),
         }
     }
 
@@ -103,49 +90,72 @@ impl<'a> Role<'a> {
     pub fn user(self) -> Option<&'a User> {
         match self {
             Self::Application(_) => None,
-            Self::User(user) => Some(user),
+            Self::User(user, _) => Some(user),
         }
     }
 
-    /// The user, if this role may `ActAsUser`.
+    /// The user, if this actor may `ActAsUser`.
     pub fn acting_user(self) -> Result<&'a User> {
         self.check(Action::ActAsUser)?;
         Ok(self.user().expect("only a user may act as a user"))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::Action::*;
-    use super::*;
-
-    #[test]
-    fn each_role_may_do_what_the_table_says() {
-        let [ada, bob] = ["ada", "bob"].map(|name| User::parse(name).unwrap());
-        let roles = [
-            Role::Application(Access::Read),
-            Role::Application(Access::Write),
-            Role::User(&ada),
-        ];
-        for (action, expected) in [
-            (Write, ["forbidden", "ok", "ok"]),
-            (Manage, ["ok", "ok", "not_found"]),
-            (UseChat { is_member: true }, ["ok", "ok", "ok"]),
-            (UseChat { is_member: false }, ["ok", "ok", "not_found"]),
-            (EditMessage(Authorship::Own), ["ok", "ok", "ok"]),
-            (EditMessage(Authorship::Redacted), ["ok", "ok", "forbidden"]),
-            (EditMessage(Authorship::Other), ["ok", "ok", "forbidden"]),
-            (DeleteMessage(Authorship::Redacted), ["ok", "ok", "ok"]),
-            (DeleteMessage(Authorship::Other), ["ok", "ok", "forbidden"]),
-            (ImportMessage, ["ok", "ok", "invalid"]),
-            (ListChatsOf(&ada), ["ok", "ok", "ok"]),
-            (ListChatsOf(&bob), ["ok", "ok", "not_found"]),
-            (ActAsUser, ["forbidden", "forbidden", "ok"]),
-            (SeeScores, ["ok", "ok", "not_found"]),
-        ] {
-            let results = roles.map(|role| role.check(action).err());
-            let kinds = results.map(|error| error.map_or("ok", |error| error.kind()));
-            assert_eq!(kinds, expected, "{action:?}");
-        }
+fn check_member(user: &User, membership: Membership, action: Action<'_>) -> Result<()> {
+    use {Action::*, Authorship::*};
+    if membership.is_chat_deleted {
+        return Err(Error::Gone);
     }
+    match (membership.role, action) {
+        (_, Write | ActAsUser | UseChat) => Ok(()),
+        (_, SeeMembers) if membership.sees_members() => Ok(()),
+        (_, Manage | SeeMembers | SeeUser(_) | SeeScores) => Err(Error::NotFound),
+        (_, ImportMessage) => {
+            let problem = InvalidValue::new("needs the application's key", "leave it out");
+            Err(Error::invalid("created_at", problem))
+        }
+
+        (Role::Reader, Send | EditMessage(_) | DeleteMessage(_)) => {
+            forbidden("the user has the role 'reader' in this chat, and can only read it")
+        }
+        (_, Send | EditMessage(Own) | DeleteMessage(Own | Redacted))
+        | (Role::Moderator, DeleteMessage(Other)) => Ok(()),
+        (_, EditMessage(Redacted)) => forbidden(
+            "the backend has replaced the text of this message, so its author cannot edit it",
+        ),
+        (_, EditMessage(Other)) => forbidden("users can edit only their own messages"),
+        (_, DeleteMessage(Other)) => forbidden("only moderators can delete the messages of others"),
+
+        (_, RemoveMember(other, _)) if other == user => Ok(()),
+        (_, SetMember(other, role, edit)) if other == user => match (role, edit.role) {
+            // The user was removed a moment ago.
+            (None, _) => Err(Error::NotFound),
+            (Some(old), Some(new)) if old != new => forbidden("users cannot change their own role"),
+            _ => Ok(()),
+        },
+        (Role::Reader | Role::Member, SetMember(..) | RemoveMember(..)) => {
+            forbidden("only moderators can change or remove other members")
+        }
+        (_, SetMember(_, Some(Role::Moderator), _) | RemoveMember(_, Some(Role::Moderator))) => {
+            forbidden("only the backend can change or remove a moderator")
+        }
+        (_, RemoveMember(..)) => Ok(()),
+        (_, SetMember(_, None, _)) => forbidden("only the backend can add a member"),
+        (_, SetMember(_, Some(_), edit)) => match edit {
+            MemberEdit {
+                role: Some(Role::Moderator),
+                ..
+            } => forbidden("only the backend can name a moderator"),
+            MemberEdit {
+                role: _,
+                read_through: None,
+                muted: None,
+            } => Ok(()),
+            MemberEdit { .. } => forbidden("moderators can change only the role of other members"),
+        },
+    }
+}
+
+fn forbidden(why: &'static str) -> Result<()> {
+    Err(Error::Forbidden(why))
 }

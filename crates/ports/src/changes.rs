@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{AppId, Change, ChangedObject, EventId, LoggedChange, Signal};
+use model::{AppId, Change, ChangedObject, EventId, LoggedChange, Profiles, Signal};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 
@@ -25,9 +25,16 @@ pub trait ChangeLog: Send + Sync {
         id: EventId,
         limit: usize,
     ) -> Result<Option<Vec<LoggedChange>>>;
-    /// The chats and messages that have changed, each once and in no particular order. Members are
-    /// not included.
-    async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<Vec<ChangedObject>>;
+    /// What the events of these changes show, as it is now.
+    async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<ChangedObjects>;
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ChangedObjects {
+    /// The chats and messages, each once and in no particular order.
+    pub objects: Vec<ChangedObject>,
+    /// Those of the authors and members.
+    pub profiles: Profiles,
 }
 
 /// Notifies the processes that serve readers. A notification can be lost, so readers also look for

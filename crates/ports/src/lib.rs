@@ -15,6 +15,7 @@ mod journal;
 mod limiting;
 mod members;
 mod numbering;
+mod profiles;
 mod queues;
 mod reading;
 pub mod retry;
@@ -30,14 +31,15 @@ pub use applications::{
     MAX_ENDED_KEYS, NewApplication,
 };
 pub use bundles::{Ports, WorkerPorts};
-pub use changes::{ChangeLog, ChangeNotifier, Notification};
+pub use changes::{ChangeLog, ChangeNotifier, ChangedObjects, Notification};
 pub use journal::{
     Commits, Cursor, CursorMove, CursorStep, Journal, JournalPorts, JournalReader, JournalStart,
     JournalStatus, KEEP_COMMITS_MS, Lease,
 };
 pub use limiting::Limiter;
-pub use members::Members;
+pub use members::{KEEP_MEMBERS_MS, MemberCheck, MemberLimits, Members};
 pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};
+pub use profiles::ProfileStore;
 pub use queues::{Backlog, Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
 pub use search::{

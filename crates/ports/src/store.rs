@@ -1,5 +1,6 @@
 //! The database as one port.
 
+use crate::ProfileStore;
 use crate::applications::Applications;
 use crate::changes::ChangeLog;
 use crate::members::Members;
@@ -14,6 +15,14 @@ use crate::writing::Sequences;
 /// `ApplicationRecords` and `Writer` are ports of their own, because they are wrapped: the first
 /// in a cache, the second by tests that inject faults.
 pub trait Store:
-    Applications + Members + Reader + GlobalReader + Sequences + ChangeLog + Webhooks + Upkeep
+    Applications
+    + Members
+    + ProfileStore
+    + Reader
+    + GlobalReader
+    + Sequences
+    + ChangeLog
+    + Webhooks
+    + Upkeep
 {
 }

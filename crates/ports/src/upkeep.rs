@@ -20,6 +20,9 @@ pub trait Upkeep: Send + Sync {
     /// and live chats of deleted applications, up to `limit` rows in all. When `next` has no steps
     /// and this purges nothing, no work is left until the next `fold`.
     async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged>;
+    /// Deletes about `limit` rows that belong to something deleted and are due at `now`: the members
+    /// of chats. Returns how many; 0 when none was left.
+    async fn clean_up(&self, limit: u32, now: Millis) -> Result<u32>;
     /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns
     /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;

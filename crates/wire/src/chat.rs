@@ -13,7 +13,12 @@ pub struct Chat {
     pub name: Option<String>,
     #[cfg_attr(feature = "schema", schema(value_type = Option<Map<String, Value>>))]
     pub metadata: Option<Json>,
+    /// Whether only moderators see the other members.
+    #[serde(default)]
+    pub hide_members: bool,
     pub messages_count: u64,
+    #[serde(default)]
+    pub members_count: u64,
     pub rev: u64,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
     pub created_at: String,
@@ -28,7 +33,9 @@ impl From<model::Chat> for Chat {
             uid,
             name,
             metadata,
+            hide_members,
             messages_count,
+            members_count,
             rev,
             created_at,
             updated_at,
@@ -39,7 +46,9 @@ impl From<model::Chat> for Chat {
             id: uid.to_string(),
             name: name.map(String::from),
             metadata: metadata.map(Json::from),
+            hide_members,
             messages_count,
+            members_count,
             rev: rev.get(),
             created_at: created_at.to_rfc3339(),
             updated_at: updated_at.to_rfc3339(),
@@ -82,4 +91,6 @@ pub struct NewChat {
     pub name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Json>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hide_members: bool,
 }

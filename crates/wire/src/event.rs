@@ -3,7 +3,8 @@
 use crate::chat::{Chat, DeletedChat};
 use crate::json::Json;
 use crate::member::{ChatMember, ReadPosition};
-use crate::message::{DeletedMessage, Message};
+use crate::message::DeletedMessage;
+use crate::{ChangedMember, MessageWithUsers, Users};
 use model::{ChangeKind, ChangedObject, DeletedObject, Signal, SignalKind};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +32,8 @@ pub struct Event {
 pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
     let Some((_, message)) = object.numbers() else {
         return match kind {
-            ChangeKind::Created | ChangeKind::Edited => "member.joined",
+            ChangeKind::Created => "member.joined",
+            ChangeKind::Edited => "member.changed",
             ChangeKind::Deleted => "member.left",
         };
     };
@@ -45,12 +47,24 @@ pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
     }
 }
 
-/// The chat or message as it is now, or the user who has joined or left a chat.
-pub fn event_data(object: &ChangedObject) -> Json {
+/// The chat or message as it is now, or the member that has changed. `users` has the profile of
+/// `ChangedObject::shown_user`. `is_masked`: without what only the backend and that user may see.
+pub fn event_data(kind: ChangeKind, object: &ChangedObject, users: Users, is_masked: bool) -> Json {
     match object.clone() {
         ChangedObject::Chat(chat) => Json::of(&Chat::from(chat)),
-        ChangedObject::Message(message) => Json::of(&Message::from(message)),
-        ChangedObject::Member { chat, user } => Json::of(&ChatMember::new(chat, user)),
+        ChangedObject::Message(message) => Json::of(&MessageWithUsers {
+            message: message.into(),
+            users,
+        }),
+        ChangedObject::Member { chat, member } if kind == ChangeKind::Deleted => {
+            Json::of(&ChatMember::new(chat, member.user))
+        }
+        ChangedObject::Member { chat, member } => Json::of(&ChangedMember {
+            member: ChatMember::new(chat, member.user),
+            role: member.role.into(),
+            muted: (!is_masked).then_some(member.muted),
+            users,
+        }),
         ChangedObject::Deleted(object) => deleted_data(&object),
     }
 }

@@ -21,6 +21,7 @@ mod message;
 mod open_enum;
 mod problem;
 mod problem_type;
+mod profile;
 #[cfg(feature = "schema")]
 mod schema;
 mod search;
@@ -39,13 +40,17 @@ pub use gap::{Gap, GapCause};
 pub use json::Json;
 pub use key::{Access, Key, NewKey};
 pub use list::List;
-pub use member::{ChatMember, Member, MemberChat, NewUserToken, ReadPosition, UserToken};
+pub use member::{
+    ChangedMember, ChatMember, Member, MemberChat, MemberEdit, NewUserToken, ReadPosition, Role,
+    UserToken,
+};
 pub use message::{
-    AdminMessage, DeletedMessage, Message, MessageEdit, MessageList, MessageStatus, NewMessage,
-    Status,
+    AdminMessage, DeletedMessage, Message, MessageEdit, MessageList, MessageStatus,
+    MessageWithUsers, NewMessage, Status,
 };
 pub use open_enum::OpenEnum;
 pub use problem::{FieldError, Problem};
 pub use problem_type::ProblemType;
+pub use profile::{Profile, ProfileEdit, ShortProfile, Users};
 pub use search::{FoundMessage, SearchResult};
 pub use webhook::{Webhook, WebhookPayload, WebhookPayloadKind, WebhookWithSecret};

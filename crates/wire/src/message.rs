@@ -1,5 +1,6 @@
 //! Messages: as the server shows them, and as a client sends them.
 
+use crate::Users;
 use crate::json::Json;
 use model::Number;
 use serde::{Deserialize, Serialize};
@@ -68,6 +69,17 @@ pub struct MessageList {
     /// The highest number up to which no further messages can appear; at least `after`.
     #[serde(default)]
     pub complete_through: u64,
+    #[serde(default)]
+    pub users: Users,
+}
+
+/// A message, and the profile of its author.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MessageWithUsers {
+    #[serde(flatten)]
+    pub message: Message,
+    pub users: Users,
 }
 
 /// A message and the token of its application.

@@ -1,5 +1,6 @@
 //! The results of a search.
 
+use crate::Users;
 use crate::json::Json;
 use crate::message::Message;
 use serde::de::Error;
@@ -19,6 +20,8 @@ pub struct SearchResult {
     pub page: u64,
     pub per_page: u64,
     pub messages: Vec<FoundMessage>,
+    #[serde(default)]
+    pub users: Users,
     /// `after` of the next page, with `sort=newest`; null on the last page.
     pub next: Option<String>,
 }

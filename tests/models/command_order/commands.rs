@@ -26,6 +26,7 @@ pub(super) fn create_chat() -> Command {
         fingerprint: None,
         name: Some(name(CREATED)),
         metadata: Some(metadata(CREATED)),
+        hide_members: false,
         accepted_at: NOW,
     })
 }

@@ -219,6 +219,7 @@ fn app() -> AppId {
 impl Row {
     fn to_chat(self) -> ChatRow {
         ChatRow {
+            hide_members: false,
             key: commands::chat(),
             uid: self.created.then(|| commands::uid(1)),
             fingerprint: None,

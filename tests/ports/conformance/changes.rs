@@ -7,7 +7,9 @@ use super::fixture::{
 };
 use model::ChangeKind::{Created, Deleted, Edited};
 use model::command::{Command, CreateMessage};
-use model::{Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Rev, clock};
+use model::{
+    Change, ChangeKind, ChangedObject, DeletedObject, EventId, LoggedChange, Rev, Subject, clock,
+};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -35,8 +37,7 @@ fn change(kind: ChangeKind, chat: u64, message: Option<u64>) -> Change {
     Change {
         kind,
         chat: number(chat),
-        message: message.map(number),
-        user: None,
+        subject: message.map(number).map_or(Subject::Chat, Subject::Message),
     }
 }
 
@@ -115,7 +116,10 @@ pub(crate) async fn a_reader_that_follows_the_log_misses_no_change(store: Store)
     }
     let messages: BTreeSet<u64> = seen
         .iter()
-        .filter_map(|logged| Some(logged.change.message?.get()))
+        .filter_map(|logged| match logged.change.subject {
+            Subject::Message(message) => Some(message.get()),
+            _ => None,
+        })
         .collect();
     let written: BTreeSet<u64> = (1..=WRITERS * BATCHES * BATCH).collect();
     assert_eq!(
@@ -225,7 +229,7 @@ pub(crate) async fn changed_objects_are_returned_as_they_are_now(store: Store) {
         .map(|(chat, message)| change(Created, chat, message))
         .collect();
     let objects = store.change_log.changed_objects(tenant.app(), &changes);
-    let mut objects = objects.await.expect("changed_objects");
+    let mut objects = objects.await.expect("changed_objects").objects;
     objects.sort_by_key(ChangedObject::numbers);
 
     let chat = store.reader.chat(tenant.id, number(1)).await.expect("chat");

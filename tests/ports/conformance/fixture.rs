@@ -17,7 +17,7 @@ use model::{
 use ops::persist::{self, CommandResult};
 use ports::{
     ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Lookup, Members,
-    NewApplication, Reader, Sequences, Upkeep, Webhooks, Writer,
+    NewApplication, ProfileStore, Reader, Sequences, Upkeep, Webhooks, Writer,
 };
 use std::fmt::Debug;
 use std::future::Future;
@@ -38,6 +38,7 @@ pub(crate) struct Store {
     pub(crate) applications: Arc<dyn Applications>,
     pub(crate) records: Arc<dyn ApplicationRecords>,
     pub(crate) members: Arc<dyn Members>,
+    pub(crate) profiles: Arc<dyn ProfileStore>,
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) global_reader: Arc<dyn GlobalReader>,
     pub(crate) writer: Arc<dyn Writer>,
@@ -60,6 +61,7 @@ impl Store {
             applications: store.clone(),
             records: store.clone(),
             members: store.clone(),
+            profiles: store.clone(),
             reader: store.clone(),
             global_reader: store.clone(),
             writer: store.clone(),
@@ -260,6 +262,7 @@ pub(crate) fn create_chat(key: ChatKey) -> CreateChat {
         fingerprint: Some(Fingerprint::of(&[b"chat"])),
         name: Some(Name::parse(format!("chat {}", key.number)).expect("the name is valid")),
         metadata: None,
+        hide_members: false,
         accepted_at: NOW,
     }
 }

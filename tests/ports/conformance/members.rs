@@ -4,27 +4,72 @@ use super::fixture::{Store, Tenant, create_message, delete_chat, edit_message, n
 use futures::future::join_all;
 use model::command::Command;
 use model::error::Error;
-use model::{Author, Change, ChangeKind, EventId, Member, MemberChat, Number, Page, User};
-use ports::retry::retry_conflicts;
+use model::{
+    Author, Change, ChangeKind, ChangedMember, EventId, Image, Member, MemberChat, MemberEdit,
+    Name, Number, Page, Profile, ProfileEdit, Role, Subject, Usage, User, clock,
+};
+use ports::retry::retry as retry_temporary;
+use ports::{KEEP_MEMBERS_MS, MemberLimits};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-fn user(name: &str) -> User {
+pub(super) fn user(name: &str) -> User {
     User::parse(name).expect("the name is valid")
 }
 
-async fn join(tenant: &Tenant, chat: u64, name: &str) -> bool {
-    let (members, user) = (&tenant.store.members, user(name));
-    retry(|| members.add_member(tenant.id, number(chat), &user, u64::MAX)).await
+const NO_LIMITS: MemberLimits = MemberLimits {
+    members_of_chat: u64::MAX,
+    chats_of_user: u64::MAX,
+};
+
+/// Returns whether the user was no member before.
+async fn try_set(
+    tenant: &Tenant,
+    chat: u64,
+    name: &str,
+    edit: MemberEdit,
+    limits: MemberLimits,
+) -> Result<bool, Error> {
+    let (members, user, is_new) = (&tenant.store.members, user(name), AtomicBool::new(false));
+    let check = |role: Option<Role>| {
+        is_new.store(role.is_none(), Ordering::Relaxed);
+        Ok(())
+    };
+    retry_temporary(|| members.set_member(tenant.id, number(chat), &user, edit, limits, &check))
+        .await?;
+    Ok(is_new.into_inner())
+}
+
+pub(super) async fn set(tenant: &Tenant, chat: u64, name: &str, edit: MemberEdit) -> bool {
+    try_set(tenant, chat, name, edit, NO_LIMITS)
+        .await
+        .expect("set_member")
+}
+
+pub(super) async fn join(tenant: &Tenant, chat: u64, name: &str) -> bool {
+    set(tenant, chat, name, MemberEdit::default()).await
 }
 
 async fn leave(tenant: &Tenant, chat: u64, name: &str) -> bool {
-    let (members, user) = (&tenant.store.members, user(name));
-    retry(|| members.remove_member(tenant.id, number(chat), &user)).await
+    let (members, user, was_member) = (
+        &tenant.store.members,
+        user(name),
+        is_member(tenant, chat, name).await,
+    );
+    retry(|| members.remove_member(tenant.id, number(chat), &user, &|_| Ok(()))).await;
+    was_member
 }
 
-async fn is_member(tenant: &Tenant, chat: u64, name: &str) -> bool {
+async fn member(tenant: &Tenant, chat: u64, name: &str) -> Option<Member> {
     let (members, user) = (&tenant.store.members, user(name));
-    let is_member = members.is_member(tenant.id, number(chat), &user);
-    is_member.await.expect("is_member")
+    members
+        .member(tenant.id, number(chat), &user)
+        .await
+        .expect("member")
+}
+
+pub(super) async fn is_member(tenant: &Tenant, chat: u64, name: &str) -> bool {
+    member(tenant, chat, name).await.is_some()
 }
 
 /// The chats of a user, ascending, each with the position at which the user joined.
@@ -32,7 +77,7 @@ async fn memberships(tenant: &Tenant, name: &str) -> Vec<(u64, u64)> {
     let (members, user) = (&tenant.store.members, user(name));
     let joined = members.memberships(tenant.id, &user).await;
     let joined = joined.expect("memberships").into_iter();
-    let mut joined: Vec<(u64, u64)> = joined.map(|(chat, since)| (chat.get(), since)).collect();
+    let mut joined: Vec<(u64, u64)> = joined.map(|(chat, it)| (chat.get(), it.since)).collect();
     joined.sort_unstable();
     joined
 }
@@ -66,11 +111,15 @@ pub(crate) async fn a_user_joins_and_leaves_a_chat_once_and_both_are_logged(stor
     let change = |kind, chat| Change {
         kind,
         chat: number(chat),
-        message: None,
-        user: Some(user("ada")),
+        subject: Subject::Member(ChangedMember {
+            user: user("ada"),
+            role: Role::Member,
+            muted: false,
+            is_private: false,
+        }),
     };
     let mut logged = logged(&tenant).await;
-    logged.retain(|(_, change)| change.user.is_some());
+    logged.retain(|(_, change)| matches!(change.subject, Subject::Member(_)));
     let expected = [
         (2, change(ChangeKind::Created, 1)),
         (3, change(ChangeKind::Created, 7)),
@@ -110,10 +159,11 @@ pub(crate) async fn members_are_listed_by_name_page_by_page(store: Store) {
         let members = &store.members;
         let page = members.members(tenant.id, number(1), after.as_ref(), 3);
         let page = page.await.expect("members");
-        names.extend(page.data.into_iter().map(|Member { user, read_through }| {
-            assert_eq!(read_through, 0);
-            String::from(user)
-        }));
+        names.extend(
+            page.data
+                .into_iter()
+                .map(|member| String::from(member.user)),
+        );
         match page.next {
             Some(next) => after = Some(next),
             None => break,
@@ -124,10 +174,12 @@ pub(crate) async fn members_are_listed_by_name_page_by_page(store: Store) {
 
 pub(crate) async fn nobody_joins_a_full_chat(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
-    let try_join = async |name: String| {
-        let user = user(&name);
-        retry_conflicts(|| store.members.add_member(tenant.id, number(1), &user, 3)).await
+    let limits = MemberLimits {
+        members_of_chat: 3,
+        ..NO_LIMITS
     };
+    let try_join =
+        async |name: String| try_set(&tenant, 1, &name, MemberEdit::default(), limits).await;
     let joined = join_all((0..6).map(|n| try_join(n.to_string()))).await;
     let is_refused = |result: &&Result<_, _>| matches!(result, Err(Error::Invalid { .. }));
     assert_eq!(joined.iter().filter(is_refused).count(), 3, "{joined:?}");
@@ -140,14 +192,155 @@ pub(crate) async fn nobody_joins_a_full_chat(store: Store) {
     assert_eq!(count.expect("members_count"), 3);
 }
 
+pub(crate) async fn a_user_joins_no_more_chats_than_the_limit(store: Store) {
+    let tenant = Tenant::new(&store).await;
+    let limits = MemberLimits {
+        chats_of_user: 2,
+        ..NO_LIMITS
+    };
+    let try_join = async |chat, name| {
+        try_set(&tenant, chat, name, MemberEdit::default(), limits)
+            .await
+            .is_ok()
+    };
+    for (chat, name, is_accepted) in [
+        (1, "ada", true),
+        (2, "ada", true),
+        (3, "ada", false),
+        (2, "ada", true),
+        (3, "bob", true),
+    ] {
+        assert_eq!(try_join(chat, name).await, is_accepted, "{name} in {chat}");
+    }
+}
+
+pub(crate) async fn an_edit_of_a_member_changes_only_its_fields_and_no_position_falls(
+    store: Store,
+) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    tenant.create_messages(1, [1, 2, 5]).await;
+    let none = MemberEdit::default();
+    let read = |through| MemberEdit {
+        read_through: Some(through),
+        ..none
+    };
+    for (name, edit, expected) in [
+        ("bob", none, (Role::Member, 5, false)),
+        ("ada", read(1), (Role::Member, 1, false)),
+        (
+            "ada",
+            MemberEdit {
+                muted: Some(true),
+                ..none
+            },
+            (Role::Member, 1, true),
+        ),
+        (
+            "ada",
+            MemberEdit {
+                role: Some(Role::Reader),
+                ..read(4)
+            },
+            (Role::Reader, 2, true),
+        ),
+        ("ada", read(0), (Role::Reader, 2, true)),
+    ] {
+        set(&tenant, 1, name, edit).await;
+        let it = member(&tenant, 1, name).await.expect("a member");
+        assert_eq!((it.role, it.read_through, it.muted), expected, "{edit:?}");
+    }
+    let edits = logged(&tenant).await.into_iter().filter_map(|(_, change)| {
+        match (change.kind, change.subject) {
+            (ChangeKind::Edited, Subject::Member(member)) => Some((member.role, member.is_private)),
+            _ => None,
+        }
+    });
+    assert_eq!(
+        Vec::from_iter(edits),
+        [(Role::Member, true), (Role::Reader, false)]
+    );
+}
+
+pub(crate) async fn the_members_of_a_deleted_chat_leave_after_the_log_and_with_their_bytes(
+    store: Store,
+) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    store.fold().await;
+    let before = tenant.used().await.bytes;
+    for name in ["ada", "bob", "Zoë"] {
+        join(&tenant, 1, name).await;
+    }
+    store.fold().await;
+    assert_eq!(tenant.used().await.bytes, before + 10);
+    tenant.expect_right_counts().await;
+
+    tenant.execute([delete_chat(tenant.chat(1), 1)]).await;
+    store.purge_and_clean_up(clock::now()).await;
+    let ada = user("ada");
+    let membership = store.members.membership(tenant.id, number(1), &ada).await;
+    assert!(
+        membership
+            .expect("membership")
+            .expect("it is kept")
+            .is_chat_deleted
+    );
+
+    store
+        .purge_and_clean_up(clock::now().plus(KEEP_MEMBERS_MS + 1_000))
+        .await;
+    assert_eq!(memberships(&tenant, "ada").await, []);
+    assert_eq!(tenant.used().await, Usage::default());
+}
+
+pub(crate) async fn a_profile_is_edited_field_by_field_and_counts_until_it_is_empty(store: Store) {
+    let (tenant, other) = (Tenant::new(&store).await, Tenant::new(&store).await);
+    let (profiles, ada) = (&store.profiles, user("ada"));
+    let name = Name::parse("Ada 😀").ok();
+    let image = Image::parse("a.png").ok();
+    let edit = async |name, image| {
+        let edit = ProfileEdit {
+            name,
+            image,
+            metadata: None,
+        };
+        retry(|| profiles.edit_profile(tenant.id, &ada, &edit)).await;
+        store.fold().await;
+        tenant.used().await.bytes
+    };
+    assert_eq!(edit(Some(name.clone()), None).await, 3 + 8);
+    assert_eq!(edit(None, Some(image.clone())).await, 3 + 8 + 5);
+    tenant.expect_right_counts().await;
+    let both = BTreeSet::from([ada.clone(), user("Ada")]);
+    let of = async |tenant: &Tenant| {
+        profiles
+            .profiles_of(tenant.id, &both)
+            .await
+            .expect("profiles_of")
+    };
+    let expected = (
+        ada.clone(),
+        Profile {
+            name,
+            image,
+            metadata: None,
+        },
+    );
+    assert_eq!(of(&tenant).await, [expected.clone()].into());
+    assert_eq!(of(&other).await, [].into());
+    let page = profiles
+        .profiles(tenant.id, None, 1)
+        .await
+        .expect("profiles");
+    assert_eq!((page.data, page.next), (vec![expected], None));
+
+    assert_eq!(edit(Some(None), Some(None)).await, 0);
+    assert_eq!(of(&tenant).await, [].into());
+}
+
 pub(crate) async fn nobody_joins_a_deleted_application(store: Store) {
     let tenant = Tenant::new(&store).await;
     tenant.delete().await;
-    let ada = user("ada");
-    let joined = store
-        .members
-        .add_member(tenant.id, number(1), &ada, 1)
-        .await;
+    let joined = try_set(&tenant, 1, "ada", MemberEdit::default(), NO_LIMITS).await;
     assert!(matches!(joined, Err(Error::NotFound)), "{joined:?}");
 }
 
@@ -281,10 +474,10 @@ pub(crate) async fn names_are_compared_as_bytes(store: Store) {
 
 pub(crate) async fn concurrent_read_positions_each_get_their_own_result(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
-    tenant.create_messages(1, 1..=3).await;
     for name in ["eve", "bob", "ada"] {
         join(&tenant, 1, name).await;
     }
+    tenant.create_messages(1, 1..=3).await;
     let positions = [("eve", 3), ("stranger", 1), ("bob", 1), ("ada", 2)];
     let raising = positions.map(|(name, through)| mark_read(&tenant, 1, name, through));
     assert_eq!(

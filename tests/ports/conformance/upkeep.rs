@@ -7,7 +7,7 @@ pub(crate) use purge::*;
 use super::fixture::{NOW, Store, TIMEOUT, Tenant, delete_chat, edit_message, retry};
 use futures::future::join_all;
 use model::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
-use model::{AppId, MessageKey, Usage};
+use model::{AppId, MessageKey, Millis, Usage};
 use ops::counts;
 use ports::{Audit, Drift, Purged};
 use std::collections::BTreeSet;
@@ -34,6 +34,21 @@ async fn drifts(tenant: &Tenant) -> (Vec<Drift>, u64) {
     }
     drifts.retain(|drift| app_of(drift.counted) == tenant.app());
     (drifts, checked)
+}
+
+impl Tenant {
+    pub(super) async fn expect_right_counts(&self) {
+        assert_eq!(drifts(self).await.0, []);
+    }
+}
+
+impl Store {
+    /// Does all upkeep that is due at `now`.
+    pub(super) async fn purge_and_clean_up(&self, now: Millis) {
+        purge_all(self, 100).await;
+        while retry(|| self.upkeep.clean_up(2, now)).await > 0 {}
+        self.fold().await;
+    }
 }
 
 fn app_of(counted: CountKey) -> AppId {

@@ -56,6 +56,7 @@ fn create_chat(chat: u64) -> Command {
         fingerprint: Some(Fingerprint::of(&[b"chat"])),
         name: Some(Name::parse("as created").unwrap()),
         metadata: None,
+        hide_members: chat == 2,
         accepted_at: at(1),
     })
 }

@@ -1,7 +1,7 @@
 //! `ChangeLog`: reads the log that `changes.rs` writes, and the chats and messages that it names.
 
 use super::SqlStore;
-use super::changes::decode_items;
+use super::change_items::decode_items;
 use super::decode::{ColumnReader, damaged, prefixed};
 use super::list::{ListQuery, skip_damaged};
 use super::reader::chat_columns;
@@ -11,9 +11,9 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::{
     AppId, Change, ChangedObject, ChatKey, DeletedObject, EventId, LoggedChange, MessageKey,
-    Millis, State,
+    Millis, State, Subject,
 };
-use ports::ChangeLog;
+use ports::{ChangeLog, ChangedObjects};
 use std::collections::{BTreeSet, HashMap};
 
 /// The changes of one transaction.
@@ -136,13 +136,15 @@ impl ChangeLog for SqlStore {
         Ok(Some(following.take(limit).collect()))
     }
 
-    async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<Vec<ChangedObject>> {
+    async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<ChangedObjects> {
         let (mut chats, mut messages) = (BTreeSet::new(), BTreeSet::new());
-        for change in changes.iter().filter(|change| change.user.is_none()) {
+        let mut users = BTreeSet::new();
+        for change in changes {
             let chat = app.chat(change.chat);
-            match change.message {
-                Some(number) => messages.insert(chat.message(number)),
-                None => chats.insert(chat),
+            match &change.subject {
+                Subject::Chat => chats.insert(chat),
+                Subject::Message(number) => messages.insert(chat.message(*number)),
+                Subject::Member(member) => users.insert(member.user.clone()),
             };
         }
         let mut objects = self.changed_chats(chats).await?;
@@ -158,7 +160,9 @@ impl ChangeLog for SqlStore {
             self.messages_with_keys(&sql, &messages, changed_message)
                 .await?,
         );
-        Ok(objects)
+        users.extend(objects.iter().filter_map(ChangedObject::shown_user));
+        let profiles = self.read_profiles(app, &users).await?;
+        Ok(ChangedObjects { objects, profiles })
     }
 }
 
@@ -177,7 +181,7 @@ fn changed_message(row: &mut ColumnReader<'_>) -> Result<ChangedObject> {
 
 fn changed_chat(row: &mut ColumnReader<'_>) -> Result<ChangedObject> {
     let chat = row.chat_row()?;
-    let (messages_count, application) = (row.count()?, row.state()?);
+    let (totals, application) = (row.chat_totals()?, row.state()?);
     let deleted = DeletedObject {
         chat: chat.key.number,
         message: None,
@@ -185,7 +189,7 @@ fn changed_chat(row: &mut ColumnReader<'_>) -> Result<ChangedObject> {
         rev: chat.rev,
     };
     let live = chat
-        .into_live(messages_count)
+        .into_live(totals)
         .filter(|_| application == State::Live);
     Ok(live.map_or(ChangedObject::Deleted(deleted), ChangedObject::Chat))
 }

@@ -5,13 +5,12 @@
 //! order of their positions. With an AUTO_INCREMENT, a reader could see a change before an earlier
 //! one is committed, and would never return to that one.
 
+use super::change_items::encode_items;
 use super::decode::ColumnReader;
 use super::statement::{insert, insert_chunks, placeholders, select_chunks};
 use super::{SqlStore, Tx};
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use model::error::Result;
-use model::{AppId, Change, ChangeKind, Millis, Number, User, clock};
+use model::{AppId, Change, Millis, clock};
 use std::collections::BTreeMap;
 
 /// Must be the last thing that a transaction writes: until the commit, no other one can change
@@ -61,63 +60,6 @@ fn length(changes: &[Change]) -> i64 {
     i64::try_from(changes.len()).expect("a transaction has some thousands of changes")
 }
 
-/// `c7 e7.12 d7@YWRh`: chat 7 was created, its message 12 was edited, and a user has left it, whose
-/// name is in base64.
-fn encode_items(changes: &[Change]) -> String {
-    let items: Vec<String> = changes
-        .iter()
-        .map(|change| {
-            let (kind, chat) = (code(change.kind), change.chat);
-            match (change.message, &change.user) {
-                (Some(message), _) => format!("{kind}{chat}.{message}"),
-                (None, Some(user)) => {
-                    format!("{kind}{chat}@{}", URL_SAFE_NO_PAD.encode(user.as_str()))
-                }
-                (None, None) => format!("{kind}{chat}"),
-            }
-        })
-        .collect();
-    items.join(" ")
-}
-
-pub(super) fn decode_items(items: &str) -> Option<Vec<Change>> {
-    let number = |text: &str| Number::new(text.parse().ok()?);
-    let change = |item: &str| {
-        let kinds = [ChangeKind::Created, ChangeKind::Edited, ChangeKind::Deleted];
-        let kind = kinds
-            .into_iter()
-            .find(|kind| item.starts_with(code(*kind)))?;
-        let (item, user) = match item[1..].split_once('@') {
-            Some((item, user)) => (item, Some(decode_user(user)?)),
-            None => (&item[1..], None),
-        };
-        let (chat, message) = match item.split_once('.') {
-            Some((chat, message)) => (chat, Some(number(message)?)),
-            None => (item, None),
-        };
-        Some(Change {
-            kind,
-            chat: number(chat)?,
-            message,
-            user,
-        })
-    };
-    items.split(' ').map(change).collect()
-}
-
-fn decode_user(encoded: &str) -> Option<User> {
-    let name = URL_SAFE_NO_PAD.decode(encoded).ok()?;
-    String::from_utf8(name).ok().map(User::from_stored)
-}
-
-fn code(kind: ChangeKind) -> char {
-    match kind {
-        ChangeKind::Created => 'c',
-        ChangeKind::Edited => 'e',
-        ChangeKind::Deleted => 'd',
-    }
-}
-
 /// Deletes the entries of each application up to the given position.
 pub(super) async fn remove_changes(tx: &mut Tx, old: &BTreeMap<AppId, i64>) -> Result<u32> {
     let mut removed = 0;
@@ -151,37 +93,5 @@ impl SqlStore {
             *end = last.max(*end);
         }
         Ok(old)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn changes_are_decoded_as_they_were_encoded() {
-        let number = |n| Number::new(n).unwrap();
-        let change = |kind, chat, message: Option<u64>| Change {
-            kind,
-            chat: number(chat),
-            message: message.map(number),
-            user: None,
-        };
-        let left = Change {
-            user: Some(User::from_stored("Zoë @ 7".to_owned())),
-            ..change(ChangeKind::Deleted, 7, None)
-        };
-        let changes = vec![
-            change(ChangeKind::Created, 7, None),
-            change(ChangeKind::Edited, 7, Some(12)),
-            change(ChangeKind::Deleted, Number::MAX.get(), Some(1)),
-            left,
-        ];
-        let items = encode_items(&changes);
-        assert_eq!(items, "c7 e7.12 d9007199254740991.1 d7@Wm_DqyBAIDc");
-        assert_eq!(decode_items(&items), Some(changes));
-        for damaged in ["", "x7", "c", "c0", "c7.", "c7  c8", "é7", "c7@*"] {
-            assert_eq!(decode_items(damaged), None, "{damaged}");
-        }
     }
 }

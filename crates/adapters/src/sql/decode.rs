@@ -6,7 +6,7 @@ use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
     AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number,
-    Quota, Rev, Scope, State, Token, Uid,
+    Quota, Rev, Role, Scope, State, Token, Uid, User,
 };
 use ports::StoredRequest;
 
@@ -179,6 +179,14 @@ impl<'r> ColumnReader<'r> {
     pub(super) fn text<T>(&mut self, from_stored: fn(String) -> T) -> Result<Option<T>> {
         let text: Option<String> = self.get()?;
         Ok(text.map(from_stored))
+    }
+
+    pub(super) fn user(&mut self) -> Result<User> {
+        self.get().map(User::from_stored)
+    }
+
+    pub(super) fn role(&mut self) -> Result<Role> {
+        self.get::<String>()?.parse().map_err(|_| damaged("a role"))
     }
 
     pub(super) fn metadata(&mut self) -> Result<Option<Metadata>> {

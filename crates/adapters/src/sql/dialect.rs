@@ -20,6 +20,8 @@ pub(super) struct Dialect {
     pub(super) by_key: &'static str,
     /// Like `by_key`, but forces the index on `uid`.
     pub(super) by_uid: &'static str,
+    /// Like `by_key`, but forces the index with this name.
+    pub(super) by_index: fn(name: &str) -> String,
     /// A join that the database executes in the order in which the tables are written.
     pub(super) join_in_order: &'static str,
     /// Appended to an INSERT into a table with this primary key: makes the assignments in a row

@@ -124,8 +124,8 @@ fn totals(sums: &[(CountKey, Count)]) -> BTreeMap<CountKey, Count> {
     totals
 }
 
-/// Deletes counts that have become 0, because an application is removed only when no chat has a
-/// count. `add_to_counts` has locked these rows, so no other transaction changes them.
+/// Deletes counts that have become 0. `add_to_counts` has locked these rows, so no other
+/// transaction changes them.
 pub(super) async fn remove_zeros(tx: &mut Tx, sums: &[(CountKey, Count)]) -> Result<()> {
     for keys in select_chunks(sums.iter().map(|(key, _)| *key)) {
         let sql = format!(

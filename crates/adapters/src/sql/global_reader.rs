@@ -29,7 +29,7 @@ impl GlobalReader for SqlStore {
             columns: &columns,
             key: |row| row.chat_key(),
             row: |row| {
-                let chat = row.chat_row()?.into_live(row.count()?);
+                let chat = row.live_chat()?;
                 Ok(Some(row.token()?).zip(chat))
             },
         };

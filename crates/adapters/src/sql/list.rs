@@ -125,10 +125,10 @@ pub(super) fn skip_damaged<T>(key: &impl Debug, row: Result<T>) -> Result<Option
 }
 
 /// Builds a page. `rows` holds one row more than `limit` if another page follows.
-pub(super) fn page<K: Copy, T>(mut rows: Vec<KeyedRow<K, T>>, limit: u32) -> Page<T, K> {
+pub(super) fn page<K: Clone, T>(mut rows: Vec<KeyedRow<K, T>>, limit: u32) -> Page<T, K> {
     let more = rows.len() > limit as usize;
     rows.truncate(limit as usize);
-    let next = rows.last().filter(|_| more).map(|(key, _)| *key);
+    let next = rows.last().filter(|_| more).map(|(key, _)| key.clone());
     let data = rows.into_iter().filter_map(|(_, row)| row).collect();
     Page { data, next }
 }

@@ -91,7 +91,7 @@ async fn rows(
         columns: &columns,
         key: |row| row.chat_key(),
         row: |row| {
-            let chat = row.chat_row()?.into_live(row.count()?);
+            let chat = row.live_chat()?;
             let (read_through, newest) = (row.count()?, row.optional_number()?);
             Ok(chat.map(|chat| Row {
                 chat,

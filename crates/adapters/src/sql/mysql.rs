@@ -67,6 +67,7 @@ static MYSQL: Dialect = Dialect {
     skip_locked: " FOR UPDATE SKIP LOCKED",
     by_key: " FORCE INDEX (PRIMARY)",
     by_uid: " FORCE INDEX (messages_by_uid)",
+    by_index: |name| format!(" FORCE INDEX ({name})"),
     join_in_order: "STRAIGHT_JOIN",
     // MariaDB does not support an alias for the new row, hence VALUES().
     upsert_clause: |_, assignments| {

@@ -9,7 +9,7 @@ use super::driver::Row;
 use super::keys::CHAT_KEY;
 use super::reader::exact_sum;
 use super::statement::{any_of, insert, insert_chunks, select_chunks};
-use super::{SqlStore, Tx};
+use super::{SqlStore, Tx, cleanups};
 use model::error::Result;
 use model::{ChatKey, MessageKey, clock};
 use ports::{PurgeBatch, PurgeStep};
@@ -63,8 +63,10 @@ pub(super) async fn advance(tx: &mut Tx, steps: &[PurgeStep]) -> Result<()> {
             );
             tx.run(sql, (through, cursor, through)).await?;
         } else {
-            tx.run(format!("DELETE FROM purges WHERE {CURSOR}"), cursor)
-                .await?;
+            let sql = format!("DELETE FROM purges WHERE {CURSOR}");
+            if tx.run(sql, cursor).await? > 0 {
+                cleanups::add_chat(tx, step.chat).await?;
+            }
         }
     }
     Ok(())

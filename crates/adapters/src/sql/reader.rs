@@ -1,7 +1,9 @@
 //! `Reader`: what one tenant can read. A row is visible only if its chat and application are live
 //! too.
 
-use super::decode::{ColumnReader, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request};
+use super::decode::{
+    ColumnReader, KIND_MEMBERS, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request,
+};
 use super::keys::{MESSAGE_KEY, PRECONDITION_KEY, SCOPE_KEY};
 use super::list::{ListQuery, page, skip_damaged};
 use super::pool::Connections;
@@ -34,11 +36,11 @@ pub(super) fn exact_sum(column: &str, kind: i64, app: &str, chat: &str) -> Strin
     )
 }
 
-/// The columns of `chats c` that a reader sees: those that `ColumnReader::chat_row` reads, and the
-/// number of messages.
+/// The columns of `chats c` that a reader sees, for `ColumnReader::live_chat`.
 pub(super) fn chat_columns() -> String {
     format!(
-        "{}, {}",
+        "{}, {}, COALESCE((SELECT n FROM counts WHERE kind = {KIND_MEMBERS} AND app_id = c.app_id \
+         AND chat_number = c.number), 0)",
         prefixed("c", &CHAT_COLUMNS),
         count_expression(KIND_MESSAGES, "c.app_id", "c.number")
     )
@@ -54,11 +56,11 @@ impl Reader for SqlStore {
         );
         if let Some(row) = self.fetch_optional(sql, (tenant, number)).await? {
             let mut row = ColumnReader::over(&row);
-            let (chat, messages_count) = (row.chat_row()?, row.count()?);
+            let (chat, totals) = (row.chat_row()?, row.chat_totals()?);
             if chat.state == State::Deleted || row.state()? == State::Deleted {
                 return Ok(Lookup::Deleted);
             }
-            if let Some(chat) = chat.into_live(messages_count) {
+            if let Some(chat) = chat.into_live(totals) {
                 return Ok(Lookup::Live(chat));
             }
         }
@@ -70,7 +72,7 @@ impl Reader for SqlStore {
             keys: "c.app_id, c.number",
             columns: &chat_columns(),
             key: |row| row.chat_key(),
-            row: |row| Ok(row.chat_row()?.into_live(row.count()?)),
+            row: |row| row.live_chat(),
         };
         let from = format!(
             "FROM chats c JOIN applications a ON a.app_id = c.app_id AND a.state = {LIVE} \

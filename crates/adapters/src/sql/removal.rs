@@ -12,12 +12,13 @@ use model::{AppId, Millis};
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 16] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 18] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
     ("messages", "app_id, chat_number, number"),
     ("members", "app_id, user, chat_number"),
+    ("profiles", "app_id, user"),
     ("preconditions", "app_id, chat_number, rev"),
     ("changes", "app_id, last"),
     ("feeds", "app_id"),
@@ -28,6 +29,7 @@ pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 16] = [
     ("sequences", "app_id, kind, chat_number"),
     ("counts", "kind, app_id, chat_number"),
     ("purges", "app_id, chat_number"),
+    ("cleanups", "app_id, kind, chat_number"),
     ("count_ledger", "app_id, id"),
 ];
 
@@ -38,7 +40,7 @@ impl SqlStore {
         let sql = format!(
             "SELECT a.app_id FROM applications a WHERE a.state = {DELETED} AND a.updated_at < ? \
              AND NOT EXISTS (SELECT 1 FROM chats c WHERE c.app_id = a.app_id AND c.state = {LIVE}) \
-             AND NOT EXISTS (SELECT 1 FROM counts k WHERE k.kind = {KIND_MESSAGES} AND k.app_id = a.app_id) \
+             AND NOT EXISTS (SELECT 1 FROM counts k WHERE k.kind = {KIND_MESSAGES} AND k.app_id = a.app_id AND k.n <> 0) \
              AND NOT EXISTS (SELECT 1 FROM purges p WHERE p.app_id = a.app_id) LIMIT 1"
         );
         let mut left = limit;

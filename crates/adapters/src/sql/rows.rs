@@ -8,10 +8,10 @@ use super::bind::Bind;
 use super::decode::ColumnReader;
 use super::driver::Parameters;
 use model::error::Result;
-use model::rows::{ChatRow, MessageRow};
-use model::{Author, Content, FixedFields, Name};
+use model::rows::{ChatRow, ChatTotals, MessageRow};
+use model::{Author, Chat, Content, FixedFields, Name};
 
-pub(super) const CHAT_COLUMNS: [&str; 12] = [
+pub(super) const CHAT_COLUMNS: [&str; 13] = [
     "app_id",
     "number",
     "uid",
@@ -20,6 +20,7 @@ pub(super) const CHAT_COLUMNS: [&str; 12] = [
     "name_rev",
     "metadata",
     "metadata_rev",
+    "hide_members",
     "state",
     "rev",
     "created_at",
@@ -53,6 +54,9 @@ pub(super) const CHAT_TEXTS: TextColumns = TextColumns(&[&["name", "metadata"]])
 pub(super) const MESSAGE_TEXTS: TextColumns =
     TextColumns(&[&["content", "metadata"], &FIXED_TEXTS]);
 const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
+pub(super) const MEMBER_TEXTS: TextColumns = TextColumns(&[&["user"]]);
+pub(super) const PROFILE_TEXTS: TextColumns =
+    TextColumns(&[&["user", "name", "image", "metadata"]]);
 
 pub(super) struct TextColumns(&'static [&'static [&'static str]]);
 
@@ -80,6 +84,7 @@ impl Bind for ChatRow {
             name_rev,
             metadata,
             metadata_rev,
+            hide_members,
             state,
             rev,
             created_at,
@@ -94,6 +99,7 @@ impl Bind for ChatRow {
             name_rev,
             metadata,
             metadata_rev,
+            hide_members,
             state,
             rev,
             created_at,
@@ -159,11 +165,25 @@ impl ColumnReader<'_> {
             name_rev: self.rev()?,
             metadata: self.metadata()?,
             metadata_rev: self.rev()?,
+            hide_members: self.flag()?,
             state: self.state()?,
             rev: self.rev()?,
             created_at: self.millis()?,
             updated_at: self.millis()?,
         })
+    }
+
+    /// Reads what follows `CHAT_COLUMNS` in `chat_columns`.
+    pub(super) fn chat_totals(&mut self) -> Result<ChatTotals> {
+        Ok(ChatTotals {
+            messages_count: self.count()?,
+            members_count: self.count()?,
+        })
+    }
+
+    /// Reads `chat_columns`. `None` for a stub or a deleted chat.
+    pub(super) fn live_chat(&mut self) -> Result<Option<Chat>> {
+        Ok(self.chat_row()?.into_live(self.chat_totals()?))
     }
 
     /// Reads `MESSAGE_COLUMNS`.

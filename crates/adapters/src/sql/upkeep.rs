@@ -1,5 +1,5 @@
 //! `Upkeep`: this file audits and repairs counts, and leaves the rest to `fold.rs`,
-//! `purge.rs`, `removal.rs`, `changes.rs`, `watermarks.rs` and `gaps.rs`.
+//! `purge.rs`, `cleanups.rs`, `removal.rs`, `changes.rs`, `watermarks.rs` and `gaps.rs`.
 
 use super::changes::remove_changes;
 use super::decode::{ColumnReader, LIVE, counted_columns, damaged};
@@ -9,7 +9,7 @@ use super::gaps::{NumberRange, explain_all, present_sql};
 use super::keys::SCOPE_KEY;
 use super::list::keys_only;
 use super::reader::exact_sum;
-use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
+use super::rows::{CHAT_TEXTS, MEMBER_TEXTS, MESSAGE_TEXTS, PROFILE_TEXTS, TextColumns};
 use super::watermarks::set_marks;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
@@ -30,6 +30,10 @@ impl Upkeep for SqlStore {
 
     async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged> {
         self.purge_batch(next, limit, now).await
+    }
+
+    async fn clean_up(&self, limit: u32, now: Millis) -> Result<u32> {
+        self.run_cleanups(limit, now).await
     }
 
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32> {
@@ -207,8 +211,8 @@ fn rows_and_count_sql(counted: CountKey) -> String {
             "counts r ON 0 = ? AND r.kind IN (0, 1)".to_owned(),
         ),
     };
-    let counted_rows = [n, &format!("SUM({bytes})")]
-        .map(|sum| format!("CAST(COALESCE({sum}, 0) AS SIGNED INTEGER)"));
+    let bytes = format!("COALESCE(SUM({bytes}), 0){}", other_bytes(counted));
+    let counted_rows = [n, &bytes].map(|sum| format!("CAST(COALESCE({sum}, 0) AS SIGNED INTEGER)"));
     let (kind, ..) = counted_columns(counted);
     let recorded = ["n", "bytes"].map(|column| exact_sum(column, kind, "a.app_id", "?"));
     format!(
@@ -219,10 +223,28 @@ fn rows_and_count_sql(counted: CountKey) -> String {
     )
 }
 
-/// The chat for each of the five conditions in `rows_and_count_sql`, then the application.
+/// Adds the bytes of the rows that a count includes besides its chats or messages.
+fn other_bytes(counted: CountKey) -> String {
+    let sum = |table: &str, texts: TextColumns, condition: &str| {
+        let bytes = texts.bytes("o.");
+        format!(
+            " + COALESCE((SELECT SUM({bytes}) FROM {table} o WHERE o.app_id = a.app_id{condition}), 0)"
+        )
+    };
+    match counted {
+        CountKey::ChatsOf(_) => sum("profiles", PROFILE_TEXTS, ""),
+        CountKey::MessagesOf(_) => sum("members", MEMBER_TEXTS, " AND o.chat_number = ?"),
+        CountKey::TotalOf(_) => String::new(),
+    }
+}
+
+/// The chat for each placeholder in `rows_and_count_sql`, but the application for the last.
 fn rows_and_count_values(counted: CountKey) -> (Vec<i64>, i64) {
     let (_, app, chat) = counted_columns(counted);
-    (vec![chat; 5], app)
+    (
+        vec![chat; rows_and_count_sql(counted).matches('?').count() - 1],
+        app,
+    )
 }
 
 fn drift(counted: CountKey, row: Option<Row>) -> Result<Option<Drift>> {

@@ -16,7 +16,7 @@ use super::watermarks::explained;
 use super::{SqlStore, Tx, purge_cursors};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::{ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition};
+use model::rows::{Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition};
 use model::{MessageKey, Partitions, Scope, State, clock};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -232,7 +232,10 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
     const RANDOM_BITS: u32 = 21;
     let random = clock::random_u64() >> (u64::BITS - RANDOM_BITS);
     let first = (clock::now().get().cast_unsigned() << RANDOM_BITS) + random;
-    let rows: Vec<_> = (first..).zip(ledger).collect();
+    let changing = ledger
+        .iter()
+        .filter(|entry| entry.change != Count::default());
+    let rows: Vec<_> = (first..).zip(changing).collect();
     for chunk in insert_chunks(&rows, |_| 48) {
         let columns = ["id", "kind", "app_id", "chat_number", "n", "bytes"];
         let sql = insert("count_ledger", &columns, chunk.len());

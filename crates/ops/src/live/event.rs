@@ -1,11 +1,14 @@
 //! Events: changes from the log, each with the object as readers see it now.
 
 use model::error::Result;
-use model::{AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number};
-use ports::ChangeLog;
+use model::{
+    AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number, Profiles,
+    Subject,
+};
+use ports::{ChangeLog, ChangedObjects};
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
-use wire::{Json, event_data, event_name};
+use wire::{Json, Users, event_data, event_name};
 
 /// A change that a reader is told about.
 #[derive(Clone, Debug)]
@@ -14,13 +17,18 @@ pub struct Event {
     /// `Deleted` if the object is deleted by now, whatever this change was.
     pub kind: ChangeKind,
     pub object: Arc<EventObject>,
+    /// Without what this reader may not know about another user.
+    pub(super) is_masked: bool,
 }
 
 /// An object that changed, shared by all events and readers.
 #[derive(Debug)]
 pub struct EventObject {
     pub object: ChangedObject,
-    json: OnceLock<Json>,
+    /// The profile of `ChangedObject::shown_user`.
+    users: Users,
+    /// Whole, and masked.
+    json: [OnceLock<Json>; 2],
 }
 
 impl Event {
@@ -31,7 +39,12 @@ impl Event {
                 kind
             }
         };
-        Self { id, kind, object }
+        Self {
+            id,
+            kind,
+            object,
+            is_masked: false,
+        }
     }
 
     /// Like `message.created`.
@@ -41,8 +54,13 @@ impl Event {
 
     /// The JSON of the object. It is rendered once for all events and readers.
     pub fn data(&self) -> &Json {
-        let EventObject { object, json } = &*self.object;
-        json.get_or_init(|| event_data(object))
+        let EventObject {
+            object,
+            users,
+            json,
+        } = &*self.object;
+        let render = || event_data(self.kind, object, users.clone(), self.is_masked);
+        json[usize::from(self.is_masked)].get_or_init(render)
     }
 
     /// About how much memory the event needs, in bytes.
@@ -63,10 +81,13 @@ impl From<&Event> for wire::Event {
 }
 
 impl EventObject {
-    pub(super) fn new(object: ChangedObject) -> Arc<Self> {
+    pub(super) fn new(object: ChangedObject, profiles: &Profiles) -> Arc<Self> {
+        let profile = |user| profiles.get(&user).map(|profile| (user, profile.clone()));
+        let users = object.shown_user().and_then(profile).into_iter().collect();
         Arc::new(Self {
             object,
-            json: OnceLock::new(),
+            users,
+            json: Default::default(),
         })
     }
 }
@@ -176,22 +197,24 @@ async fn read_objects(
         return Ok(Some(Vec::new()));
     };
     let changes: Vec<Change> = logged.iter().map(|logged| logged.change.clone()).collect();
-    let objects = log.changed_objects(app, &changes).await?;
+    let ChangedObjects { objects, profiles } = log.changed_objects(app, &changes).await?;
     let objects: HashMap<(Number, Option<Number>), Arc<EventObject>> = objects
         .into_iter()
-        .filter_map(|object| Some((object.numbers()?, EventObject::new(object))))
+        .filter_map(|object| Some((object.numbers()?, EventObject::new(object, &profiles))))
         .collect();
     // A damaged row is missing among the objects. Its events are left out.
     let events = logged.into_iter().filter_map(|logged| {
         let Change {
             kind,
             chat,
-            message,
-            user,
+            subject,
         } = logged.change;
-        let object = match user {
-            Some(user) => EventObject::new(ChangedObject::Member { chat, user }),
-            None => Arc::clone(objects.get(&(chat, message))?),
+        let object = match subject {
+            Subject::Chat => Arc::clone(objects.get(&(chat, None))?),
+            Subject::Message(number) => Arc::clone(objects.get(&(chat, Some(number)))?),
+            Subject::Member(member) => {
+                EventObject::new(ChangedObject::Member { chat, member }, &profiles)
+            }
         };
         Some(Event::new(logged.id, kind, object))
     });

@@ -3,7 +3,7 @@
 use super::event::{Event, Events, PageSize, read_fitting};
 use super::feed::{Feed, RETRY_PAUSE};
 use super::hub::{Hub, MAX_BEHIND, TURN_TIMEOUT};
-use super::membership::{InChat, Membership};
+use super::memberships::{InChat, Memberships};
 use super::signals::Signals;
 use admission::Permit;
 use model::error::Result;
@@ -27,7 +27,7 @@ pub struct Listener {
     /// `None`: this reader gets no signals.
     signals: Option<broadcast::Receiver<Arc<Signals>>>,
     /// Selects the events of a user. `None`: this reader gets all.
-    membership: Option<Membership>,
+    memberships: Option<Memberships>,
 }
 
 /// What a reader is told next.
@@ -53,7 +53,7 @@ impl Listener {
             feed,
             last,
             signals: None,
-            membership: None,
+            memberships: None,
         })
     }
 
@@ -66,9 +66,9 @@ impl Listener {
         }
     }
 
-    pub(crate) fn of_user(self, membership: Membership) -> Self {
+    pub(crate) fn of_user(self, memberships: Memberships) -> Self {
         Self {
-            membership: Some(membership),
+            memberships: Some(memberships),
             ..self
         }
     }
@@ -92,10 +92,12 @@ impl Listener {
                         _ = self.is_live.changed() => continue,
                         signals = next_signals(&mut self.signals) => signals,
                     };
-                    let visible = match &mut self.membership {
+                    let visible = match &mut self.memberships {
                         None => signals.for_application(),
                         // A signal may be lost.
-                        Some(membership) => membership.signals(&signals).await.unwrap_or_default(),
+                        Some(memberships) => {
+                            memberships.signals(&signals).await.unwrap_or_default()
+                        }
                     };
                     if !visible.is_empty() {
                         return Next::Signals(visible);
@@ -125,14 +127,17 @@ impl Listener {
                 }
                 None => self.read_log().await?,
             };
-            let Some(Events { events, last }) = events else {
+            let Some(Events { mut events, last }) = events else {
                 self.last = self.feed.end();
                 // The lost events may have been about the user.
-                if let Some(membership) = &mut self.membership {
-                    membership.forget();
+                if let Some(memberships) = &mut self.memberships {
+                    memberships.forget();
                 }
                 return Ok(Some(Next::Reset));
             };
+            if let Some(memberships) = &self.memberships {
+                memberships.mask(&mut events);
+            }
             let has_advanced = last != self.last;
             self.last = last;
             if !events.is_empty() {
@@ -151,10 +156,10 @@ impl Listener {
         last: EventId,
         permit: Option<&Permit>,
     ) -> Result<Vec<E>> {
-        match &mut self.membership {
+        match &mut self.memberships {
             None => Ok(events),
-            Some(membership) => {
-                membership
+            Some(memberships) => {
+                memberships
                     .select(events, last != self.feed.end(), permit)
                     .await
             }
@@ -168,7 +173,7 @@ impl Listener {
             return Ok(None);
         }
         let (hub, app) = (Arc::clone(&self.hub), self.feed.app);
-        let limit = match self.membership {
+        let limit = match self.memberships {
             None => READ_LIMIT,
             Some(_) => READ_LIMIT_OF_USER,
         };

@@ -1,7 +1,7 @@
 //! The signals of an application in one interval, arranged so that a reader finds its own without
 //! looking at all of them.
 
-use model::{Number, Signal, SignalKind, User};
+use model::{Membership, Number, Signal, SignalKind, User};
 use std::collections::HashMap;
 use std::mem::discriminant;
 
@@ -43,7 +43,7 @@ impl Signals {
     }
 
     /// For a user who is a member of the chats that are the keys of `chats`.
-    pub(super) fn for_user<T>(&self, user: &User, chats: &HashMap<Number, T>) -> Vec<Signal> {
+    pub(super) fn for_user(&self, user: &User, chats: &HashMap<Number, Membership>) -> Vec<Signal> {
         let mut found: Vec<&Signal> = if chats.len() < self.by_chat.len() {
             chats
                 .keys()
@@ -57,6 +57,7 @@ impl Signals {
                 .filter(|(chat, _)| chats.contains_key(chat));
             own.flat_map(|(_, signals)| signals).collect()
         };
+        found.retain(|signal| signal.user == *user || chats[&signal.chat].sees_members());
         let private = self.private.get(user).into_iter().flatten();
         found.extend(private.filter(|signal| chats.contains_key(&signal.chat)));
         found.into_iter().cloned().collect()

@@ -2,7 +2,7 @@
 
 use super::event::{Event, EventObject, Events};
 use super::hub::Hub;
-use super::membership::Membership;
+use super::memberships::Memberships;
 use super::window::Window;
 use super::{Listener, Next};
 use async_trait::async_trait;
@@ -10,10 +10,12 @@ use futures::future::join_all;
 use model::error::{Error, Result};
 use model::{
     AppId, Change, ChangeKind, ChangedObject, Content, ContentRevs, DeletedObject, EventId,
-    FieldRevs, FixedFields, LoggedChange, Member, MemberChat, Message, Millis, Number, Page, Rev,
-    Signal, SignalKind, TenantId, Uid, User,
+    FieldRevs, FixedFields, LoggedChange, Member, MemberChat, MemberEdit, Membership, Message,
+    Millis, Number, Page, Profiles, Rev, Signal, SignalKind, Subject, TenantId, Uid, User,
 };
-use ports::{ChangeLog, ChangeNotifier, Members, Notification};
+use ports::{
+    ChangeLog, ChangeNotifier, ChangedObjects, MemberCheck, MemberLimits, Members, Notification,
+};
 use std::collections::{HashMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -111,22 +113,27 @@ impl ChangeLog for MemoryLog {
             change: Change {
                 kind: ChangeKind::Created,
                 chat: number(1),
-                message: Some(number(id.position)),
-                user: None,
+                subject: Subject::Message(number(id.position)),
             },
             noted_at: NOW,
         });
         Ok(Some(changes.take(limit).collect()))
     }
 
-    async fn changed_objects(&self, _: AppId, changes: &[Change]) -> Result<Vec<ChangedObject>> {
+    async fn changed_objects(&self, _: AppId, changes: &[Change]) -> Result<ChangedObjects> {
         if let Some(length) = self.goes_back_to.lock().unwrap().take() {
             self.change(|marks| marks.truncate(length));
         }
         let stored = self.ids().len() as u64;
-        let numbers = changes.iter().filter_map(|change| change.message);
+        let numbers = changes.iter().filter_map(|change| match change.subject {
+            Subject::Message(number) => Some(number),
+            _ => None,
+        });
         let numbers = numbers.filter(|number| number.get() <= stored);
-        Ok(numbers.map(|n| message(n.get(), "text")).collect())
+        Ok(ChangedObjects {
+            objects: numbers.map(|n| message(n.get(), "text")).collect(),
+            ..ChangedObjects::default()
+        })
     }
 }
 
@@ -359,24 +366,42 @@ struct OneUser {
 }
 
 impl OneUser {
-    fn membership(self: &Arc<Self>, hub: &Hub) -> Membership {
+    fn memberships(self: &Arc<Self>, hub: &Hub) -> Memberships {
         let tenant = model::testing::tenant(app());
         let user = User::parse("ada").unwrap();
-        Membership::new(self.clone(), hub.catching_up.clone(), tenant, user)
+        Memberships::new(self.clone(), hub.catching_up.clone(), tenant, user)
     }
 }
 
 #[async_trait]
 impl Members for OneUser {
-    async fn add_member(&self, _: TenantId, _: Number, _: &User, _: u64) -> Result<bool> {
+    async fn set_member(
+        &self,
+        _: TenantId,
+        _: Number,
+        _: &User,
+        _: MemberEdit,
+        _: MemberLimits,
+        _: &MemberCheck<'_>,
+    ) -> Result<Option<Number>> {
         unreachable!("readers do not call this")
     }
 
-    async fn remove_member(&self, _: TenantId, _: Number, _: &User) -> Result<bool> {
+    async fn remove_member(
+        &self,
+        _: TenantId,
+        _: Number,
+        _: &User,
+        _: &MemberCheck<'_>,
+    ) -> Result<()> {
         unreachable!("readers do not call this")
     }
 
-    async fn is_member(&self, _: TenantId, _: Number, _: &User) -> Result<bool> {
+    async fn member(&self, _: TenantId, _: Number, _: &User) -> Result<Option<Member>> {
+        unreachable!("readers do not call this")
+    }
+
+    async fn membership(&self, _: TenantId, _: Number, _: &User) -> Result<Option<Membership>> {
         unreachable!("readers do not call this")
     }
 
@@ -394,12 +419,28 @@ impl Members for OneUser {
         unreachable!("readers do not call this")
     }
 
-    async fn memberships(&self, _: TenantId, _: &User) -> Result<HashMap<Number, u64>> {
+    async fn memberships(&self, _: TenantId, _: &User) -> Result<HashMap<Number, Membership>> {
         let readers = self.readers.fetch_add(1, Ordering::Relaxed) + 1;
         self.most_readers.fetch_max(readers, Ordering::Relaxed);
         sleep(Duration::from_millis(1)).await;
         self.readers.fetch_sub(1, Ordering::Relaxed);
-        Ok(self.chats.lock().unwrap().clone())
+        let membership = |(chat, since)| {
+            (
+                chat,
+                Membership {
+                    since,
+                    ..Membership::default()
+                },
+            )
+        };
+        Ok(self
+            .chats
+            .lock()
+            .unwrap()
+            .clone()
+            .into_iter()
+            .map(membership)
+            .collect())
     }
 
     async fn raise_read_through(
@@ -430,7 +471,7 @@ async fn a_slow_reader_loses_access_although_the_event_of_its_removal_is_far_ahe
     let members = Arc::new(OneUser::default());
     members.chats.lock().unwrap().insert(number(1), 3);
     let listener = fixture.listen(Some(EventId::START)).await;
-    let mut listener = listener.of_user(members.membership(&fixture.hub));
+    let mut listener = listener.of_user(members.memberships(&fixture.hub));
     read(&mut listener, 4..=5).await;
     members.chats.lock().unwrap().clear();
     fixture.write(500, 1);
@@ -449,7 +490,7 @@ async fn a_user_who_is_far_behind_costs_little() {
     sleep(Duration::from_secs(40)).await;
     let members = Arc::new(OneUser::default());
     let listener = fixture.listen(Some(EventId::START)).await;
-    let mut listener = listener.of_user(members.membership(&fixture.hub));
+    let mut listener = listener.of_user(members.memberships(&fixture.hub));
     let before = fixture.log.reads.load(Ordering::Relaxed);
     let next = listener.next_ready(false).await;
     assert!(matches!(next, Ok(None)), "{next:?}");
@@ -468,7 +509,7 @@ async fn a_user_who_is_far_behind_gets_every_event() {
     let members = Arc::new(OneUser::default());
     members.chats.lock().unwrap().insert(number(1), 500);
     let listener = fixture.listen(Some(EventId::START)).await;
-    let mut listener = listener.of_user(members.membership(&fixture.hub));
+    let mut listener = listener.of_user(members.memberships(&fixture.hub));
     read(&mut listener, 501..=3_000).await;
 }
 
@@ -479,7 +520,7 @@ async fn a_user_whose_removal_is_among_lost_events_gets_nothing_more_of_the_chat
     let members = Arc::new(OneUser::default());
     members.chats.lock().unwrap().insert(number(1), 0);
     let listener = fixture.listen(Some(EventId::START)).await;
-    let mut listener = listener.of_user(members.membership(&fixture.hub));
+    let mut listener = listener.of_user(members.memberships(&fixture.hub));
     read(&mut listener, 1..=5).await;
     members.chats.lock().unwrap().clear();
     fixture.log.change(|marks| marks.truncate(3));
@@ -500,7 +541,7 @@ async fn few_users_read_their_chats_at_the_same_time() {
     let mut readers = Vec::new();
     for _ in 0..50 {
         let listener = fixture.listen(Some(EventId::START)).await;
-        readers.push(listener.of_user(members.membership(&fixture.hub)));
+        readers.push(listener.of_user(members.memberships(&fixture.hub)));
     }
     // The feed reads the events.
     sleep(Duration::from_millis(1)).await;
@@ -520,7 +561,8 @@ async fn readers_learn_that_their_application_was_deleted() {
 
 fn events(kind: ChangeKind, first: u64, objects: Vec<ChangedObject>) -> Events {
     let events = (first..).zip(objects);
-    let events = events.map(|(n, object)| Event::new(id(n, 1), kind, EventObject::new(object)));
+    let events = events
+        .map(|(n, object)| Event::new(id(n, 1), kind, EventObject::new(object, &Profiles::new())));
     let events: Vec<Event> = events.collect();
     Events {
         last: events.last().unwrap().id,
@@ -590,6 +632,9 @@ async fn the_window_and_each_answer_are_limited() {
 
 #[test]
 fn the_size_of_an_event_includes_the_escapes_in_its_json() {
-    let object = EventObject::new(message(1, &format!("x{}", "\u{1}".repeat(9_000))));
+    let object = EventObject::new(
+        message(1, &format!("x{}", "\u{1}".repeat(9_000))),
+        &Profiles::new(),
+    );
     assert!(Event::new(id(1, 1), ChangeKind::Created, object).size() > 7 * 9_000);
 }

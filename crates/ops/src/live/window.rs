@@ -1,7 +1,7 @@
 //! The latest events of an application in memory. Pure: the time is an argument.
 
 use super::event::{Event, EventObject, Events, PageSize};
-use model::{ChangeKind, ChangedObject, DeletedObject, EventId, Number};
+use model::{ChangeKind, ChangedObject, DeletedObject, EventId, Number, Profiles};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +103,9 @@ impl Window {
             let object = match (changed.get(&(chat, message)), deleted_chat) {
                 (Some(newer), _) => Arc::clone(&newer.object),
                 (None, Some(_)) => match without_content(&event.object.object) {
-                    Some(deleted) => EventObject::new(ChangedObject::Deleted(deleted)),
+                    Some(deleted) => {
+                        EventObject::new(ChangedObject::Deleted(deleted), &Profiles::new())
+                    }
                     None => continue,
                 },
                 (None, None) => continue,

@@ -4,7 +4,7 @@
 //! is logged as the create, whatever came before it.
 
 use model::rows::{ExistingRows, Plan};
-use model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Uid};
+use model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Subject, Uid};
 use std::collections::BTreeMap;
 
 /// The changes of each application: those of chats first, then those of messages, each in the order
@@ -34,16 +34,14 @@ pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<A
         changes.entry(key.app).or_default().push(Change {
             kind,
             chat: key.number,
-            message: None,
-            user: None,
+            subject: Subject::Chat,
         });
     }
     for (key, kind) in messages {
         changes.entry(key.chat.app).or_default().push(Change {
             kind,
             chat: key.chat.number,
-            message: Some(key.number),
-            user: None,
+            subject: Subject::Message(key.number),
         });
     }
     changes

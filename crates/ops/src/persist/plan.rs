@@ -178,6 +178,7 @@ impl<'a> WorkingCopy<'a> {
         let mut row = stub.unwrap_or_else(|| ChatRow::stub(create.key, create.accepted_at));
         row.uid = Some(create.uid);
         row.fingerprint = create.fingerprint;
+        row.hide_members = create.hide_members;
         row.created_at = create.accepted_at;
         if row.rev == Rev::CREATED {
             row.updated_at = create.accepted_at;

@@ -6,10 +6,11 @@ use crate::conformance::fixture::{
     NOW, Store, Tenant, create_chat, create_message, delete_chat, delete_message, edit_message_if,
     expect_live, new_key, number, retry,
 };
+use crate::conformance::members::{is_member, join};
 use futures::future::join_all;
 use model::command::Command;
 use model::rows::{CommandOutcome, ExistingRows, Keys, Plan, Precondition};
-use model::{IfMatch, KeyRecord, MessageKey, Millis, Rev, User};
+use model::{IfMatch, KeyRecord, MessageKey, Millis, Rev};
 use ports::Lookup;
 use std::collections::BTreeSet;
 
@@ -208,16 +209,15 @@ pub(crate) async fn a_removed_application_leaves_only_its_tombstone(store: Store
     neighbour.create_messages(1, [1]).await;
     let edit = edit_message_if(IfMatch::Any, tenant.message(1, 1), 1, "edited");
     tenant.execute([edit]).await;
-    let ada = User::parse("ada").expect("the name is valid");
-    retry(|| store.members.add_member(tenant.id, number(1), &ada, 1)).await;
+
+    join(&tenant, 1, "ada").await;
     tenant.delete().await;
     store.fold().await;
     purge_all(&store, 100).await;
     store.fold().await;
     assert!(remove_all(&store, NOW.plus(1)).await > 12);
     assert_eq!(tenant.precondition(1, 1).await, None);
-    let is_member = store.members.is_member(tenant.id, number(1), &ada).await;
-    assert!(!is_member.expect("is_member"));
+    assert!(!is_member(&tenant, 1, "ada").await);
     let keys = store
         .global_reader
         .message_keys(tenant.chat(1), 0, 10)

@@ -8,10 +8,8 @@ use crate::conformance::{Store, changes};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::rows::{ExistingRows, Keys, Plan};
-use model::{
-    AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number, State,
-};
-use ports::{ChangeLog, Planner, Writer};
+use model::{AppId, Change, ChangeKind, EventId, LoggedChange, Millis, Number, State, Subject};
+use ports::{ChangeLog, ChangedObjects, Planner, Writer};
 use secrecy::ExposeSecret;
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::{MySqlPool, Row};
@@ -39,7 +37,10 @@ impl Writer for AutoIncrementLog {
         let plan = plan(&existing);
         let mut tx = self.pool.begin().await.map_err(Error::internal)?;
         for change in plan.changes.values().flatten() {
-            let message = change.message.unwrap_or(change.chat);
+            let message = match change.subject {
+                Subject::Message(message) => message,
+                _ => change.chat,
+            };
             let inserted = sqlx::query("INSERT INTO unlocked (message) VALUES (?)")
                 .bind(message.as_i64())
                 .execute(&mut *tx)
@@ -91,8 +92,7 @@ impl ChangeLog for AutoIncrementLog {
                 change: Change {
                     kind: ChangeKind::Created,
                     chat: message,
-                    message: Some(message),
-                    user: None,
+                    subject: Subject::Message(message),
                 },
                 noted_at: Millis::new(0),
             }
@@ -100,7 +100,7 @@ impl ChangeLog for AutoIncrementLog {
         Ok(Some(changes.collect()))
     }
 
-    async fn changed_objects(&self, _: AppId, _: &[Change]) -> Result<Vec<ChangedObject>> {
+    async fn changed_objects(&self, _: AppId, _: &[Change]) -> Result<ChangedObjects> {
         unreachable!("the test does not need it")
     }
 }

@@ -43,6 +43,7 @@ pub(super) async fn create_chat(store: &SqlStore) -> Command {
         fingerprint: None,
         name: None,
         metadata: None,
+        hide_members: false,
         accepted_at: Millis::new(0),
     })
 }

@@ -29,6 +29,7 @@ const ON_ALL_SHARDS: &[&str] = &[
     // Upkeep and the workers for webhooks look for work.
     "SELECT DISTINCT app_id FROM count_ledger",
     "FROM purges WHERE app_id > ?",
+    "FROM cleanups WHERE due_at <= ?",
     "WHERE a.state = 1",
     "FROM preconditions WHERE checked_at < ?",
     "FROM api_keys WHERE expires_at < ?",

@@ -34,6 +34,7 @@ pub(crate) fn new_chat(n: u64) -> Envelope {
         fingerprint: None,
         name: None,
         metadata: None,
+        hide_members: false,
         accepted_at: Millis::new(0),
     }))
 }

@@ -11,6 +11,7 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
     skip_locked: "",
     by_key: "",
     by_uid: "",
+    by_index: |name| format!(" INDEXED BY {name}"),
     // https://www.sqlite.org/optoverview.html#crossjoin
     join_in_order: "CROSS JOIN",
     upsert_clause: |primary_key, assignments| {

@@ -1,12 +1,15 @@
 //! Selects the events that a user may see: those of chats of which the user is a member now, from
-//! the time of joining.
+//! the time of joining. Where members are hidden, only moderators get those about others.
 
 use super::event::Event;
 use super::hub::TURN_TIMEOUT;
 use super::signals::Signals;
 use admission::{Permit, Pool};
 use model::error::Result;
-use model::{ChangedObject, LoggedChange, Number, Signal, TenantId, User};
+use model::{
+    ChangeKind, ChangedMember, ChangedObject, LoggedChange, Membership, Number, Signal, Subject,
+    TenantId, User,
+};
 use ports::Members;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use tokio::time::Instant;
 /// One that is not behind has seen every event of a member, so it needs no other information.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(4);
 
-pub(crate) struct Membership {
+pub(crate) struct Memberships {
     members: Arc<dyn Members>,
     /// Limits how many readers use `members` at the same time.
     reading: Pool,
@@ -30,8 +33,9 @@ pub(crate) struct Membership {
 pub(super) trait InChat {
     fn position(&self) -> u64;
     fn chat(&self) -> Number;
-    /// The user who has joined or left the chat.
-    fn member(&self) -> Option<&User>;
+    /// The member that has changed.
+    fn member(&self) -> Option<&ChangedMember>;
+    fn creates_chat(&self) -> bool;
 }
 
 impl InChat for Event {
@@ -43,11 +47,15 @@ impl InChat for Event {
         self.object.object.chat()
     }
 
-    fn member(&self) -> Option<&User> {
+    fn member(&self) -> Option<&ChangedMember> {
         match &self.object.object {
-            ChangedObject::Member { user, .. } => Some(user),
-            ChangedObject::Chat(_) | ChangedObject::Message(_) | ChangedObject::Deleted(_) => None,
+            ChangedObject::Member { member, .. } => Some(member),
+            _ => None,
         }
+    }
+
+    fn creates_chat(&self) -> bool {
+        self.kind == ChangeKind::Created && matches!(self.object.object, ChangedObject::Chat(_))
     }
 }
 
@@ -60,18 +68,24 @@ impl InChat for LoggedChange {
         self.change.chat
     }
 
-    fn member(&self) -> Option<&User> {
-        self.change.user.as_ref()
+    fn member(&self) -> Option<&ChangedMember> {
+        match &self.change.subject {
+            Subject::Member(member) => Some(member),
+            _ => None,
+        }
+    }
+
+    fn creates_chat(&self) -> bool {
+        self.change.kind == ChangeKind::Created && self.change.subject == Subject::Chat
     }
 }
 
 struct Chats {
-    /// The position in the log at which the user has joined each chat.
-    joined_at: HashMap<Number, u64>,
+    memberships: HashMap<Number, Membership>,
     read_at: Instant,
 }
 
-impl Membership {
+impl Memberships {
     pub(crate) fn new(
         members: Arc<dyn Members>,
         reading: Pool,
@@ -97,7 +111,7 @@ impl Membership {
         self.read_chats(None).await?;
         let chats = self.chats.as_ref();
         Ok(chats.map_or_else(Vec::new, |chats| {
-            signals.for_user(&self.user, &chats.joined_at)
+            signals.for_user(&self.user, &chats.memberships)
         }))
     }
 
@@ -113,18 +127,35 @@ impl Membership {
             return Ok(events);
         }
         let is_old = |chats: &Chats| is_behind && chats.read_at.elapsed() > REFRESH_INTERVAL;
-        let has_changed = events.iter().any(|event| self.is_about_user(event));
+        let has_changed = events.iter().any(|event| self.changes_membership(event));
         if has_changed || self.chats.as_ref().is_some_and(is_old) {
             self.forget();
         }
         // These events are in the log, so what is read now includes them.
         self.read_chats(permit).await?;
-        events.retain(|event| {
-            let joined_at = self.joined_at(event.chat());
-            let is_member = joined_at.is_some_and(|joined_at| event.position() > joined_at);
-            is_member || self.is_about_user(event)
-        });
+        events.retain(|event| self.may_see(event));
         Ok(events)
+    }
+
+    /// Removes from selected events what the user may not know about others.
+    pub(super) fn mask(&self, events: &mut [Event]) {
+        for event in events {
+            event.is_masked = event.member().is_some() && !self.is_about_user(event);
+        }
+    }
+
+    fn may_see(&self, event: &impl InChat) -> bool {
+        let sees = |membership: Membership| {
+            let is_shown = |other: &ChangedMember| membership.sees_members() && !other.is_private;
+            event.position() > membership.since && event.member().is_none_or(is_shown)
+        };
+        self.is_about_user(event) || self.membership(event.chat()).is_some_and(sees)
+    }
+
+    fn changes_membership(&self, event: &impl InChat) -> bool {
+        // Only now is it known whether the chat hides its members.
+        let is_first_stored = event.creates_chat() && self.membership(event.chat()).is_some();
+        is_first_stored || self.is_about_user(event)
     }
 
     async fn read_chats(&mut self, permit: Option<&Permit>) -> Result<()> {
@@ -134,18 +165,23 @@ impl Membership {
                 None => Some(self.reading.acquire(TURN_TIMEOUT).await?),
             };
             let read_at = Instant::now();
-            let joined_at = self.members.memberships(self.tenant, &self.user).await?;
-            self.chats = Some(Chats { joined_at, read_at });
+            let memberships = self.members.memberships(self.tenant, &self.user).await?;
+            self.chats = Some(Chats {
+                memberships,
+                read_at,
+            });
         }
         Ok(())
     }
 
     /// `None` if the user is no member of this chat.
-    fn joined_at(&self, chat: Number) -> Option<u64> {
-        self.chats.as_ref()?.joined_at.get(&chat).copied()
+    fn membership(&self, chat: Number) -> Option<Membership> {
+        self.chats.as_ref()?.memberships.get(&chat).copied()
     }
 
     fn is_about_user(&self, event: &impl InChat) -> bool {
-        event.member() == Some(&self.user)
+        event
+            .member()
+            .is_some_and(|member| member.user == self.user)
     }
 }

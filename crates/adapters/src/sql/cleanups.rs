@@ -1,0 +1,139 @@
+//! The table `cleanups`: rows that belong to something deleted, and may be too many to delete in
+//! the same transaction. They are removed page by page when they are due.
+
+use super::bind::Bind;
+use super::decode::{ColumnReader, KIND_MEMBERS, LIVE};
+use super::dialect::Dialect;
+use super::driver::Parameters;
+use super::members::MEMBER_KEY;
+use super::statement::{insert, insert_chunks};
+use super::writer::write_ledger;
+use super::{SqlStore, Tx};
+use model::error::Result;
+use model::rows::{CountKey, LedgerEntry};
+use model::{ChatKey, Member, Millis, clock};
+use ports::KEEP_MEMBERS_MS;
+use std::collections::BTreeSet;
+
+const MEMBERS: i64 = 0;
+/// How many cleanups share one transaction.
+const MAX_CLEANUPS: u32 = 100;
+const KEY: &str = "app_id = ? AND kind = ? AND chat_number = ?";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Cleanup {
+    chat: ChatKey,
+    kind: i64,
+}
+
+impl Bind for Cleanup {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.chat.app, self.kind, self.chat.number).bind_to(parameters)
+    }
+}
+
+/// For a deleted chat whose messages are purged.
+pub(super) async fn add_chat(tx: &mut Tx, chat: ChatKey) -> Result<()> {
+    let members = Cleanup {
+        chat,
+        kind: MEMBERS,
+    };
+    add(tx, &[(members, clock::now().plus(KEEP_MEMBERS_MS))]).await
+}
+
+async fn add(tx: &mut Tx, cleanups: &[(Cleanup, Millis)]) -> Result<()> {
+    for chunk in insert_chunks(cleanups, |_| 40) {
+        let columns = ["app_id", "kind", "chat_number", "due_at"];
+        let or_keep = (tx.dialect().upsert_clause)("app_id, kind, chat_number", "due_at = due_at");
+        tx.run(insert("cleanups", &columns, chunk.len()) + &or_keep, chunk)
+            .await?;
+    }
+    Ok(())
+}
+
+impl SqlStore {
+    /// Returns the number of deleted rows, those of `cleanups` included.
+    pub(super) async fn run_cleanups(&self, limit: u32, now: Millis) -> Result<u32> {
+        let sql = "SELECT app_id, chat_number, kind, due_at FROM cleanups WHERE due_at <= ? ORDER BY due_at LIMIT ?";
+        let mut due = BTreeSet::new();
+        for row in &self.fetch_all(sql, (now, limit.min(MAX_CLEANUPS))).await? {
+            let mut row = ColumnReader::over(row);
+            due.insert(Cleanup {
+                chat: row.chat_key()?,
+                kind: row.get()?,
+            });
+        }
+        // Each gets an equal part, so that a large one does not delay the others.
+        let each = limit / u32::try_from(due.len().max(1)).expect("they are at most `limit`");
+        let mut removed = 0;
+        for cleanups in self
+            .backend
+            .partitions
+            .split(due, |it| it.chat.app)
+            .into_values()
+        {
+            removed += self
+                .write(async |tx| run_all(tx, &cleanups, each).await)
+                .await?;
+        }
+        Ok(removed)
+    }
+}
+
+async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32) -> Result<u32> {
+    let Dialect {
+        lock, share_lock, ..
+    } = *tx.dialect();
+    let mut removed = 0;
+    for cleanup in cleanups {
+        // The rows of a deleted application leave with it. Its ledger must get no further rows.
+        let sql = format!(
+            "SELECT app_id FROM applications WHERE app_id = ? AND state = {LIVE}{share_lock}"
+        );
+        let is_live = tx.fetch_optional(sql, cleanup.chat.app).await?.is_some();
+        // Another process may have finished it in the meantime.
+        let sql = format!("SELECT due_at FROM cleanups WHERE {KEY}{lock}");
+        if tx.fetch_optional(sql, cleanup).await?.is_none() {
+            continue;
+        }
+        let rows = if is_live {
+            remove_members(tx, cleanup.chat, each).await?
+        } else {
+            0
+        };
+        removed += rows;
+        if rows < each {
+            tx.run(format!("DELETE FROM cleanups WHERE {KEY}"), cleanup)
+                .await?;
+            removed += 1;
+        }
+    }
+    Ok(removed)
+}
+
+async fn remove_members(tx: &mut Tx, chat: ChatKey, limit: u32) -> Result<u32> {
+    let Dialect { by_index, lock, .. } = *tx.dialect();
+    let index = by_index("members_by_chat");
+    let sql = format!(
+        "SELECT user FROM members{index} WHERE app_id = ? AND chat_number = ? LIMIT ?{lock}"
+    );
+    let rows = tx.fetch_all(sql, (chat, limit)).await?;
+    let mut bytes = 0;
+    for row in &rows {
+        let user = ColumnReader::over(row).user()?;
+        tx.run(
+            format!("DELETE FROM members WHERE {MEMBER_KEY}"),
+            (chat, &user),
+        )
+        .await?;
+        bytes += Member::text_bytes(&user);
+    }
+    let sql = "DELETE FROM counts WHERE kind = ? AND app_id = ? AND chat_number = ?";
+    tx.run(sql, (KIND_MEMBERS, chat)).await?;
+    write_ledger(
+        tx,
+        &[LedgerEntry::of_bytes(CountKey::MessagesOf(chat), bytes, 0)],
+    )
+    .await?;
+    Ok(u32::try_from(rows.len()).expect("at most `limit` rows were read"))
+}
