@@ -39,11 +39,13 @@ CREATE TABLE IF NOT EXISTS api_keys (
 ) ENGINE = InnoDB;
 
 -- Normally, each uid has one chat. Only after a restore can a repeated create get a second number and chat.
+-- external_key is "key" in the API. A stub with one binds it to its number before the create is published.
 CREATE TABLE IF NOT EXISTS chats (
     app_id BIGINT NOT NULL,
     number BIGINT NOT NULL,
     uid BINARY(16),
     fingerprint BINARY(16),
+    external_key VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
     name VARCHAR(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     name_rev BIGINT NOT NULL,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
@@ -55,10 +57,11 @@ CREATE TABLE IF NOT EXISTS chats (
     updated_at BIGINT NOT NULL,
     PRIMARY KEY (app_id, number),
     KEY chats_by_state (state, app_id, number),
-    KEY chats_by_uid (uid)
+    KEY chats_by_uid (uid),
+    UNIQUE KEY chats_by_external_key (app_id, external_key)
 ) ENGINE = InnoDB;
 
--- Keyed chat creates, bound to their number before they are published.
+-- Chat creates with an Idempotency-Key, bound to their number before they are published.
 CREATE TABLE IF NOT EXISTS chat_keys (
     uid BINARY(16) NOT NULL PRIMARY KEY,
     app_id BIGINT NOT NULL,

@@ -34,11 +34,13 @@ CREATE INDEX api_keys_by_expiry ON api_keys (expires_at);
 CREATE INDEX api_keys_by_revocation ON api_keys (revoked_at);
 
 -- Normally, each uid has one chat. Only after a restore can a repeated create get a second number and chat.
+-- external_key is "key" in the API. A stub with one binds it to its number before the create is published.
 CREATE TABLE chats (
     app_id INTEGER NOT NULL,
     number INTEGER NOT NULL,
     uid BLOB,
     fingerprint BLOB,
+    external_key TEXT,
     name TEXT,
     name_rev INTEGER NOT NULL,
     metadata TEXT,
@@ -52,8 +54,9 @@ CREATE TABLE chats (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX chats_by_state ON chats (state, app_id, number);
 CREATE INDEX chats_by_uid ON chats (uid);
+CREATE UNIQUE INDEX chats_by_external_key ON chats (app_id, external_key);
 
--- Keyed chat creates, bound to their number before they are published.
+-- Chat creates with an Idempotency-Key, bound to their number before they are published.
 CREATE TABLE chat_keys (
     uid BLOB NOT NULL PRIMARY KEY,
     app_id INTEGER NOT NULL,

@@ -13,6 +13,7 @@ use model::rows::CommandOutcome;
 use model::{ChatKey, Name, Number, Uid, clock};
 use ops::persist::{CommandResult, store};
 use ops::{Credential, Ops};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
@@ -103,6 +104,8 @@ fn create_chat(key: ChatKey) -> Command {
         name: None,
         metadata: None,
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: now,
     })
 }

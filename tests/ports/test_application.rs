@@ -101,6 +101,8 @@ fn create_chat(key: ChatKey) -> Command {
         name: None,
         metadata: None,
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: Millis::new(0),
     })
 }
@@ -110,3 +112,4 @@ fn create_message(chat: ChatKey, number: u64, text: &str) -> Command {
     let uid = Uid::from_digest(clock::random_bytes());
     Command::CreateMessage(text_message(key, uid, text, Millis::new(0)))
 }
+use std::collections::BTreeMap;

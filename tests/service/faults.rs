@@ -163,6 +163,8 @@ impl FailingSystem {
             name: None,
             metadata: None,
             hide_members: false,
+            external_key: None,
+            members: BTreeMap::new(),
             accepted_at: model::clock::now(),
         };
         self.store_command(Command::CreateChat(create)).await;
@@ -551,3 +553,4 @@ async fn a_panic_during_authentication_grants_no_access() {
         .await
         .expect_problem(500, "internal");
 }
+use std::collections::BTreeMap;

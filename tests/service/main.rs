@@ -21,6 +21,7 @@ mod forms;
 mod headers_and_admin_port;
 mod http1;
 mod idempotency;
+mod keyed_chats;
 mod keys;
 mod limits;
 mod logs;

@@ -385,6 +385,12 @@ impl Field for Millis {
     }
 }
 
+/// The items of an array. `fix` says what to send instead of anything else.
+pub(crate) fn array<'a>(value: &'a RawValue, fix: &str) -> Result<Vec<&'a RawValue>, InvalidValue> {
+    let invalid = |_| InvalidValue::new(format!("is {}", json_type(value)), fix);
+    serde_json::from_str(value.get()).map_err(invalid)
+}
+
 pub(crate) fn whole_number(
     value: &RawValue,
     range: RangeInclusive<u64>,

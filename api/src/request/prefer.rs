@@ -51,6 +51,14 @@ impl WaitPreference {
         route.add_response_header("Preference-Applied", ANY_SUCCESS);
     }
 
+    /// For a request that waits unless the client has sent a preference.
+    pub(crate) fn or_longest(self) -> Self {
+        Self {
+            seconds: self.seconds.or(Some(MAX_WAIT_S)),
+            ..self
+        }
+    }
+
     /// How much longer the response may be delayed. `None` if the client did not send the
     /// preference.
     pub(crate) fn time_left(self) -> Option<Duration> {

@@ -5,16 +5,23 @@ use crate::error::HttpProblem;
 use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::EntityTag;
-use crate::request::fields::{Fields, RequestBody};
+use crate::request::fields::{Field, Fields, RequestBody, array, json_type};
 use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
 use crate::request::path::ChatNumber;
-use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
-use crate::responses::{ListResponse, deleted, json, not_yet_stored, result_or_accepted};
+use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::responses::{
+    ListResponse, deleted, json, not_yet_stored, result_or_accepted, set_location,
+};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use ops::{ChatEdit, MaybeStored, NewChat};
+use model::{ExternalKey, InvalidValue, Name, Page, Role, User};
+use ops::{ChatEdit, KeyedChat, MaybeStored, NewChat};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use wire::{Accepted, Chat, Gap, List, NotYetStored};
@@ -28,7 +35,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 impl RequestBody for NewChat {
     const NAME: &'static str = "ChatBody";
-    const ABOUT: &'static str = "The name and the request body are optional.";
+    const ABOUT: &'static str = "All fields and the request body are optional.";
     const WRAPPERS: &'static [&'static str] = &["chat"];
     const CAN_BE_EMPTY: bool = true;
     const CAN_BE_FORM: bool = true;
@@ -38,8 +45,91 @@ impl RequestBody for NewChat {
             name: fields.optional("name"),
             metadata: fields.optional("metadata"),
 hide_members: fields.about("Whether only moderators see the other members. It cannot be changed. Default: false.").optional("hide_members").unwrap_or(false),
+external_key: fields.about("Any text of yours. If a chat has it already, that chat is returned and nothing is changed.").optional("key"),
+members: fields.optional("members").map(|FirstMembers(members)| members).unwrap_or_default(),
         }
     }
+}
+
+impl Field for ExternalKey {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        Self::parse(String::from_json(value)?)
+    }
+
+    fn schema() -> Value {
+        Name::schema()
+    }
+}
+
+impl Parameter for ExternalKey {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        Self::parse(text)
+    }
+
+    fn schema() -> Value {
+        <User as Parameter>::schema()
+    }
+}
+
+/// The members of a new chat.
+struct FirstMembers(BTreeMap<User, Role>);
+
+impl Field for FirstMembers {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let example = r#"send for example ["ada", {"user": "max", "role": "moderator"}]"#;
+        let items = array(value, example)?;
+        if items.len() > NewChat::MAX_MEMBERS {
+            let fix = "send at most 100, and add the others with PUT ../members/{user}";
+            return Err(InvalidValue::new(format!("has {} items", items.len()), fix));
+        }
+        let mut members = BTreeMap::new();
+        for (place, item) in (1..).zip(items) {
+            let in_item = |invalid: InvalidValue| InvalidValue {
+                problem: format!("item {place} {}", invalid.problem),
+                ..invalid
+            };
+            let (user, role) = first_member(item, example).map_err(in_item)?;
+            if members
+                .insert(user, role)
+                .is_some_and(|other| other != role)
+            {
+                return Err(in_item(InvalidValue::new(
+                    "gives a user a second role",
+                    "send each user once",
+                )));
+            }
+        }
+        Ok(Self(members))
+    }
+
+    fn schema() -> Value {
+        let user = <User as Field>::schema();
+        let with_role = json!({
+            "type": "object", "properties": { "user": user, "role": Role::schema() },
+            "required": ["user"], "additionalProperties": false,
+        });
+        json!({
+            "type": "array", "maxItems": NewChat::MAX_MEMBERS, "items": { "anyOf": [user, with_role] },
+            "description": "Users, or users with their roles.",
+        })
+    }
+}
+
+fn first_member(item: &RawValue, example: &str) -> Result<(User, Role), InvalidValue> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct WithRole<'a> {
+        #[serde(borrow)]
+        user: &'a RawValue,
+        role: Option<&'a RawValue>,
+    }
+    if json_type(item) != "an object" {
+        return Ok((User::from_json(item)?, Role::default()));
+    }
+    let invalid = |_| InvalidValue::new("needs 'user', and can only have 'role' besides", example);
+    let WithRole { user, role } = serde_json::from_str(item.get()).map_err(invalid)?;
+    let role = role.map(Role::from_json).transpose()?;
+    Ok((User::from_json(user)?, role.unwrap_or_default()))
 }
 
 impl RequestBody for ChatEdit {
@@ -72,6 +162,23 @@ impl RequestQuery for NumbersQuery {
     }
 }
 
+struct ChatsQuery {
+    key: Option<ExternalKey>,
+    page: NumbersQuery,
+}
+
+impl RequestQuery for ChatsQuery {
+    fn read(query: &mut QueryString) -> Self {
+        if query.has("key") && query.has("after") {
+            query.refuse_with_after("key");
+        }
+        Self {
+            key: query.optional("key", "Only the chat with this key, if there is one."),
+            page: NumbersQuery::read(query),
+        }
+    }
+}
+
 /// What was accepted, or with `Prefer: wait` the stored chat.
 #[derive(ToSchema)]
 #[serde(untagged)]
@@ -86,11 +193,15 @@ enum AcceptedOrChat {
 
 /// Create a chat.
 ///
-/// After a 201 the chat cannot be lost, and accepts messages.
+/// After a 201 the chat cannot be lost, and accepts messages. With `key` or `members`, the response waits until the chat is
+/// stored, and contains it. All requests with the same `key` get the same chat, until it is deleted.
 #[utoipa::path(
     post,
     path = "/applications/{token}/chats",
-    responses((status = 201, description = "Accepted.", body = AcceptedOrChat)),
+    responses(
+        (status = 201, description = "Accepted.", body = AcceptedOrChat),
+        (status = 200, description = "The chat that has this key already.", body = Chat),
+    ),
 )]
 async fn create_chat(
     State(api): State<Arc<ApiState>>,
@@ -99,15 +210,37 @@ async fn create_chat(
     CreateHeaders(key, wait): CreateHeaders,
     ParsedBody(new): ParsedBody<NewChat>,
 ) -> Result<Response, HttpProblem> {
-    let chat = api
-        .ops
-        .create_chat(tenant.id, new, key, tenant.origin())
-        .await?;
-    let location = format!("{}/{}", tenant.uri.path(), chat.number);
-    let read = |wait| api.ops.chat_when_stored(tenant.id, chat.number, wait);
-    let stored = wait.for_created(read).await;
+    let (id, origin) = (tenant.id, tenant.origin());
+    let location = |number| format!("{}/{number}", tenant.uri.path());
+    if new.external_key.is_some() {
+        let KeyedChat {
+            chat,
+            is_new,
+            replayed,
+        } = api.ops.create_keyed_chat(id, new, key, origin).await?;
+        let (status, location) = (
+            if is_new {
+                StatusCode::CREATED
+            } else {
+                StatusCode::OK
+            },
+            location(chat.number),
+        );
+        let mut response = shown(status, chat);
+        set_location(&mut response, &location, replayed);
+        return Ok(wait.add_to(response));
+    }
+    // The members have no access before.
+    let waiting = if new.members.is_empty() {
+        wait
+    } else {
+        wait.or_longest()
+    };
+    let chat = api.ops.create_chat(id, new, key, origin).await?;
+    let read = |wait| api.ops.chat_when_stored(id, chat.number, wait);
+    let stored = waiting.for_created(read).await;
     let stored = stored.map(|stored| shown(StatusCode::CREATED, stored));
-    let response = result_or_accepted(stored, StatusCode::CREATED, &location, chat);
+    let response = result_or_accepted(stored, StatusCode::CREATED, &location(chat.number), chat);
     Ok(wait.add_to(response))
 }
 
@@ -126,9 +259,18 @@ fn shown(status: StatusCode, chat: model::Chat) -> Response {
 async fn list_chats(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    ParsedQuery(NumbersQuery { after, limit }): ParsedQuery<NumbersQuery>,
+    ParsedQuery(ChatsQuery {
+        key,
+        page: NumbersQuery { after, limit },
+    }): ParsedQuery<ChatsQuery>,
 ) -> Result<ListResponse, HttpProblem> {
-    let page = api.ops.chats(tenant.id, after, limit).await?;
+    let page = match key {
+        Some(key) => Page {
+            data: Vec::from_iter(api.ops.chat_by_key(tenant.id, &key).await?),
+            next: None,
+        },
+        None => api.ops.chats(tenant.id, after, limit).await?,
+    };
     Ok(ListResponse::of::<Chat, _>(
         &tenant.uri,
         limit,

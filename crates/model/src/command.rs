@@ -5,11 +5,12 @@
 //! Only adapters whose queue is outside the process need `encode` and `decode`.
 
 use crate::{
-    AppId, ChatKey, Content, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata, Millis, Name,
-    Partitions, Rev, Uid, text_bytes,
+    AppId, ChatKey, Content, ExternalKey, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata,
+    Millis, Name, Partitions, Rev, Role, Uid, User, text_bytes,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use strum::{IntoStaticStr, VariantNames};
 use tokio::time::Instant;
@@ -65,6 +66,12 @@ pub struct CreateChat {
     pub metadata: Option<Metadata>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    /// The chat gets it unless another one has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external_key: Option<ExternalKey>,
+    /// They are added only together with the chat, so a repetition brings no member back.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub members: BTreeMap<User, Role>,
     pub accepted_at: Millis,
 }
 
@@ -228,8 +235,13 @@ impl Command {
 
     /// About how much text a worker writes for this command.
     pub fn bytes(&self) -> usize {
+        /// A row and a change in the log.
+        const MEMBER_BYTES: usize = 200;
         let (content, metadata) = match self {
-            Self::CreateChat(command) => (None, command.metadata.as_ref()),
+            Self::CreateChat(command) => {
+                let metadata = command.metadata.as_ref().map(Metadata::as_str);
+                return text_bytes([metadata]) + MEMBER_BYTES * command.members.len();
+            }
             Self::EditChat(command) => (None, command.metadata.iter().flatten().next()),
             Self::CreateMessage(command) => (Some(&command.content), command.metadata.as_ref()),
             Self::EditMessage(command) => (

@@ -45,6 +45,6 @@ pub use objects::{
 pub use partitions::Partitions;
 pub use pools::PoolKind;
 pub use system_id::SystemId;
-pub use text::{Author, Content, IdempotencyKey, Image, InvalidValue, Name, User};
+pub use text::{Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};
 pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};

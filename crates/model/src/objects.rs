@@ -4,7 +4,7 @@ use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
 use crate::rates::Rates;
 use crate::text::{Content, Name, User};
-use crate::{ContentRevs, FixedFields};
+use crate::{ContentRevs, ExternalKey, FixedFields};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
 
@@ -103,6 +103,7 @@ pub struct Chat {
     pub name: Option<Name>,
     pub metadata: Option<Metadata>,
     pub hide_members: bool,
+    pub external_key: Option<ExternalKey>,
     pub messages_count: u64,
     pub members_count: u64,
     pub rev: Rev,

@@ -9,8 +9,9 @@
 //! has no uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
-    AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, FieldRevs, Fingerprint,
-    FixedFields, Message, MessageKey, Metadata, Millis, Name, Number, Rev, State, Uid, text_bytes,
+    AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, ExternalKey, FieldRevs,
+    Fingerprint, FixedFields, Member, Message, MessageKey, Metadata, Millis, Name, Number, Rev,
+    State, Uid, User, text_bytes,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -28,6 +29,8 @@ pub struct ChatRow {
     pub metadata: Option<Metadata>,
     pub metadata_rev: Rev,
     pub hide_members: bool,
+    /// A stub has one if it was bound before the create was published.
+    pub external_key: Option<ExternalKey>,
     pub state: State,
     pub rev: Rev,
     pub created_at: Millis,
@@ -75,6 +78,7 @@ impl ChatRow {
             metadata: None,
             metadata_rev: Rev::CREATED,
             hide_members: false,
+            external_key: None,
             state: State::Live,
             rev: Rev::CREATED,
             created_at: at,
@@ -94,6 +98,7 @@ impl ChatRow {
             name: self.name,
             metadata: self.metadata,
             hide_members: self.hide_members,
+            external_key: self.external_key,
             messages_count: totals.messages_count,
             members_count: totals.members_count,
             rev: self.rev,
@@ -117,6 +122,7 @@ impl ChatRow {
     pub fn text_bytes(&self) -> usize {
         text_bytes([
             self.name.as_ref().map(Name::as_str),
+            self.external_key.as_ref().map(ExternalKey::as_str),
             self.metadata.as_ref().map(Metadata::as_str),
         ])
     }
@@ -204,12 +210,16 @@ impl MessageRow {
     }
 }
 
-/// The rows that a batch of commands needs. Except for `parents`, they are locked before anything
+/// The rows that a batch of commands needs. Unless stated otherwise, they are locked before anything
 /// is decided. The sets are sorted, so that all writers lock in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keys {
     pub apps: BTreeSet<AppId>,
     pub chats: BTreeSet<ChatKey>,
+    /// Chats with these keys, whatever their numbers are. They are not locked.
+    pub external_keys: BTreeSet<(AppId, ExternalKey)>,
+    /// The members that creates of chats bring. They are not locked.
+    pub members: BTreeSet<(ChatKey, User)>,
     /// Chats whose messages change. Their rows only have to exist, so they are not locked: many
     /// writers can store messages of the same chat at once.
     pub parents: BTreeSet<ChatKey>,
@@ -229,6 +239,8 @@ pub struct ExistingRows {
     /// An application that is absent here never existed; a deleted one has the state `Deleted`.
     pub apps: HashMap<AppId, State>,
     pub chats: HashMap<ChatKey, ChatRow>,
+    /// Those of `Keys::members` that exist.
+    pub members: HashSet<(ChatKey, User)>,
     /// Those of `Keys::parents` that exist.
     pub parents: HashSet<ChatKey>,
     pub messages: HashMap<MessageKey, MessageRow>,
@@ -243,6 +255,8 @@ pub struct ExistingRows {
 pub struct Plan {
     pub new_chats: Vec<ChatRow>,
     pub changed_chats: Vec<ChatRow>,
+    /// Sorted by chat.
+    pub new_members: Vec<(ChatKey, Member)>,
     pub new_messages: Vec<MessageRow>,
     pub changed_messages: Vec<MessageRow>,
     pub ledger: Vec<LedgerEntry>,
@@ -313,10 +327,9 @@ pub struct LedgerEntry {
 impl LedgerEntry {
     /// For rows that count only with their bytes, which change from `before` to `after`.
     pub fn of_bytes(counted: CountKey, before: usize, after: usize) -> Self {
-        let bytes = Count::of_row(true, after).bytes - Count::of_row(true, before).bytes;
         Self {
             counted,
-            change: Count { n: 0, bytes },
+            change: Count::of_bytes(after) - Count::of_bytes(before),
         }
     }
 }
@@ -342,6 +355,14 @@ pub struct Count {
 }
 
 impl Count {
+    /// That of a row that counts only with its bytes.
+    pub fn of_bytes(bytes: usize) -> Self {
+        Self {
+            n: 0,
+            ..Self::of_row(true, bytes)
+        }
+    }
+
     fn of_row(is_live: bool, bytes: usize) -> Self {
         if is_live {
             Self {

@@ -164,6 +164,11 @@ text_type!(
     parse_short_text
 );
 text_type!(
+    /// The `key` by which the backend knows a chat: 1 to 200 characters, not blank.
+    ExternalKey,
+    parse_short_text
+);
+text_type!(
     /// Who wrote a message: 1 to 200 characters, not blank.
     Author,
     parse_short_text

@@ -4,14 +4,15 @@
 //! Each command is accepted in a task of its own, so that a client that disconnects cannot
 //! interrupt it halfway.
 
-use crate::Ops;
 use crate::requests::{Modification, NewObject, ObjectChange, Target};
 use crate::take_number::{EarlierRequest, NumberRequest};
+use crate::{NewChat, Ops};
 use admission::Work;
 use model::command::{Command, Envelope, Origin, VERSION};
 use model::error::{Error, Result};
 use model::{Accepted, Millis, Number, Rev, Scope, State, clock};
 use ports::Slot;
+use ports::retry::retry_conflicts;
 use std::sync::{Arc, OnceLock};
 
 impl Ops {
@@ -24,6 +25,21 @@ impl Ops {
     ) -> Result<Accepted> {
         let attempt = Attempt::new(self, request, origin);
         attempt.spawn(|attempt| attempt.create(new)).await
+    }
+
+    /// Publishes the create of a chat with a `key`, under the number `bound` or else a new one.
+    /// `replayed`: another request has just bound the key, so nothing was published.
+    pub(crate) async fn accept_keyed_chat(
+        &self,
+        request: NumberRequest,
+        new: NewChat,
+        bound: Option<Number>,
+        origin: Origin,
+    ) -> Result<Accepted> {
+        let attempt = Attempt::new(self, request, origin);
+        attempt
+            .spawn(|attempt| attempt.keyed_chat(new, bound))
+            .await
     }
 
     /// Takes a revision for an edit or delete, publishes its command and waits for the confirm.
@@ -116,6 +132,45 @@ impl Attempt {
             self.ops.ports.numbers.mark(chat, State::Live).await;
         }
         self.settle(taken);
+        Ok(accepted)
+    }
+
+    async fn keyed_chat(mut self, new: NewChat, bound: Option<Number>) -> Result<Accepted> {
+        let (ops, request) = (self.ops.clone(), self.request);
+        let key = new
+            .external_key
+            .as_ref()
+            .expect("only chats with a key come here");
+        // The key takes the place of a claim.
+        self.request.fingerprint = None;
+        let (slot, taken) = match bound {
+            Some(bound) => (ops.ports.publisher.slot().await?, bound),
+            None => self.reserve().await.map(|it| (it.slot, it.taken))?,
+        };
+        let bind = || {
+            ops.ports
+                .store
+                .bind_external_key(request.tenant, key, taken)
+        };
+        let number = match bound {
+            Some(bound) => bound,
+            None => retry_conflicts(bind).await?,
+        };
+        let accepted = Accepted {
+            number,
+            uid: ops.uid_of_keyed_chat(request.tenant, number, key).await?,
+            rev: Rev::CREATED,
+            replayed: number != taken,
+        };
+        if accepted.replayed {
+            return Ok(accepted);
+        }
+        ops.bind_if_chat(&request, number).await?;
+        let chat = request.tenant.app().chat(number);
+        let command =
+            NewObject::Chat(chat.app, new).into_command(accepted, None, false, self.accepted_at);
+        self.publish(slot, taken, accepted, command).await?;
+        ops.ports.numbers.mark(chat, State::Live).await;
         Ok(accepted)
     }
 

@@ -13,6 +13,7 @@ use ports::Lookup;
 use std::time::Duration;
 
 impl Ops {
+    /// For a chat without a `key`.
     pub async fn create_chat(
         &self,
         tenant: TenantId,
@@ -20,13 +21,7 @@ impl Ops {
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<Accepted> {
-        let request = NumberRequest {
-            tenant,
-            scope: Scope::Chats(tenant.app()),
-            uid: self.uid(tenant, "chat", &[], key.as_ref()).await?,
-            fingerprint: fingerprint(key.as_ref(), &new),
-            adds: new.usage(),
-        };
+        let request = self.chat_request(tenant, &new, key.as_ref()).await?;
         // A bound number does not prove that the chat exists: the earlier request may have failed
         // before it published the create.
         if key.is_some()
@@ -35,8 +30,24 @@ impl Ops {
         {
             return request.replay(bound);
         }
+        self.check_new_members(tenant, &new).await?;
         let new = NewObject::Chat(tenant.app(), new);
         self.accept_create(request, new, origin).await
+    }
+
+    pub(crate) async fn chat_request(
+        &self,
+        tenant: TenantId,
+        new: &NewChat,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<NumberRequest> {
+        Ok(NumberRequest {
+            tenant,
+            scope: Scope::Chats(tenant.app()),
+            uid: self.uid(tenant, "chat", &[], key).await?,
+            fingerprint: fingerprint(key, new),
+            adds: new.usage(),
+        })
     }
 
     async fn is_stored(&self, tenant: TenantId, number: Number) -> Result<bool> {

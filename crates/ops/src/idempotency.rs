@@ -3,7 +3,7 @@
 use crate::Ops;
 use hmac::{Hmac, KeyInit, Mac};
 use model::error::Result;
-use model::{Fingerprint, IdempotencyKey, Number, TenantId, Uid, clock};
+use model::{ExternalKey, Fingerprint, IdempotencyKey, Number, TenantId, Uid, clock};
 use serde::Serialize;
 use sha2::Sha256;
 
@@ -22,6 +22,28 @@ impl Ops {
         let Some(key) = key else {
             return Ok(clock::new_uid());
         };
+        self.derived_uid(tenant, operation, objects, key.as_str())
+            .await
+    }
+
+    /// Every request that creates the chat with this number and key gets the same uid.
+    pub(crate) async fn uid_of_keyed_chat(
+        &self,
+        tenant: TenantId,
+        number: Number,
+        key: &ExternalKey,
+    ) -> Result<Uid> {
+        self.derived_uid(tenant, "keyed_chat", &[number], key.as_str())
+            .await
+    }
+
+    async fn derived_uid(
+        &self,
+        tenant: TenantId,
+        operation: &str,
+        objects: &[Number],
+        key: &str,
+    ) -> Result<Uid> {
         let salt = self.idem_salt(tenant).await?;
         let mut mac = Hmac::<Sha256>::new_from_slice(&salt).expect("HMAC takes keys of any length");
         // It is clear where each part ends, because all requests of an operation have equally many
@@ -31,7 +53,7 @@ impl Ops {
         for object in objects {
             mac.update(&object.get().to_be_bytes());
         }
-        mac.update(key.as_str().as_bytes());
+        mac.update(key.as_bytes());
         let mut first = [0; 16];
         first.copy_from_slice(&mac.finalize().into_bytes()[..16]);
         Ok(Uid::from_digest(first))

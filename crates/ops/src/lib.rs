@@ -17,6 +17,7 @@ pub mod gaps;
 mod idempotency;
 pub mod index;
 pub mod journal;
+mod keyed_chats;
 mod keys;
 mod known_applications;
 pub mod live;
@@ -36,6 +37,7 @@ pub mod webhooks;
 
 pub use applications::{Caller, CreatedApplication, Credential};
 pub use changes::{Change, ChangeOptions};
+pub use keyed_chats::KeyedChat;
 pub use maybe_stored::MaybeStored;
 pub use messages::{MessageStatus, Status};
 pub use requests::{ChatEdit, MessageEdit, NewChat, NewMessage};

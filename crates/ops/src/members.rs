@@ -1,8 +1,9 @@
 //! Users: their memberships, what they have read, and the look-ups that `rights` needs.
 
+use crate::maybe_stored::MAX_STORE_WAIT;
 use crate::requests::growth;
 use crate::rights::{Action, Actor};
-use crate::{Authorship, NewMessage, Ops};
+use crate::{Authorship, NewChat, NewMessage, Ops};
 use model::error::{Error, Result};
 use model::{
     Member, MemberChat, MemberEdit, Membership, Number, Page, Role, Signal, SignalKind, TenantId,
@@ -18,7 +19,7 @@ const AUTHOR_WAIT: Duration = Duration::from_secs(5);
 /// In a chat with more members, only the user learns of a read position. Otherwise one message
 /// would cause as many events as the square of their number.
 const MAX_READ_AUDIENCE: u64 = 50;
-pub(crate) const MEMBER_LIMITS: MemberLimits = MemberLimits {
+const MEMBER_LIMITS: MemberLimits = MemberLimits {
     members_of_chat: 100_000,
     chats_of_user: 50_000,
 };
@@ -50,6 +51,18 @@ impl Ops {
         Ok(())
     }
 
+    /// Fails if a member of a new chat cannot join another one.
+    pub(crate) async fn check_new_members(&self, tenant: TenantId, new: &NewChat) -> Result<()> {
+        if new.members.is_empty() {
+            return Ok(());
+        }
+        let users: Vec<User> = new.members.keys().cloned().collect();
+        self.ports
+            .store
+            .check_new_members(tenant, &users, MEMBER_LIMITS)
+            .await
+    }
+
     /// Ends the access of a user to a chat, also in open streams.
     pub async fn remove_member(
         &self,
@@ -58,6 +71,14 @@ impl Ops {
         chat: Number,
         user: &User,
     ) -> Result<()> {
+        // The create of the chat may bring this member.
+        if actor.user().is_none() {
+            match self.chat_when_stored(tenant, chat, MAX_STORE_WAIT).await {
+                Ok(chat) => drop(chat.stored()?),
+                Err(Error::NotFound | Error::NeverStored { .. } | Error::Gone) => {}
+                Err(error) => return Err(error),
+            }
+        }
         let check = |role| actor.check(Action::RemoveMember(user, role));
         let store = &self.ports.store;
         retry_conflicts(|| store.remove_member(tenant, chat, user, &check)).await?;

@@ -7,10 +7,12 @@ use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
 use model::{
-    Accepted, AppId, Chat, ChatKey, Content, FieldRevs, Fingerprint, FixedFields, IfMatch, Message,
-    Metadata, Millis, Name, Number, Rev, Uid, Usage, text_bytes,
+    Accepted, AppId, Chat, ChatKey, Content, ExternalKey, FieldRevs, Fingerprint, FixedFields,
+    IfMatch, Member, Message, Metadata, Millis, Name, Number, Rev, Role, Uid, Usage, User,
+    text_bytes,
 };
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct NewChat {
@@ -20,6 +22,10 @@ pub struct NewChat {
     pub metadata: Option<Metadata>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_key: Option<ExternalKey>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub members: BTreeMap<User, Role>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -80,16 +86,22 @@ pub(crate) enum Modification {
 }
 
 impl NewChat {
+    pub const MAX_MEMBERS: usize = 100;
+
     pub(crate) fn usage(&self) -> Usage {
         let Self {
             name,
             metadata,
             hide_members: _,
+            external_key,
+            members,
         } = self;
+        let key = text_bytes([external_key.as_ref().map(ExternalKey::as_str)]);
+        let members: usize = members.keys().map(Member::text_bytes).sum();
         Usage {
             chats: 1,
             messages: 0,
-            bytes: chat_bytes(name, metadata) as u64,
+            bytes: (chat_bytes(name, metadata) + key + members) as u64,
         }
     }
 }
@@ -160,6 +172,8 @@ impl NewObject {
                 name: new.name,
                 metadata: new.metadata,
                 hide_members: new.hide_members,
+                external_key: new.external_key,
+                members: new.members,
                 accepted_at,
             }),
             Self::Message(chat, new) => Command::CreateMessage(CreateMessage {

@@ -5,7 +5,9 @@ use crate::known_applications::KnownApplications;
 use crate::live::Hub;
 use crate::maybe_stored::Waiters;
 use admission::{Requester, Work};
+use model::{AppId, ExternalKey};
 use ports::Ports;
+use ports::turns::Turns;
 use std::sync::Arc;
 
 /// The operations behind the API, as methods that its handlers call. Cheap to clone.
@@ -16,6 +18,8 @@ pub struct Ops {
     pub(crate) cpu: Arc<CpuLimiter>,
     pub(crate) waiters: Arc<Waiters>,
     pub(crate) hub: Arc<Hub>,
+    /// For requests that bind the same key of a chat.
+    pub(crate) binding: Arc<Turns<(AppId, ExternalKey)>>,
 }
 
 impl Ops {
@@ -26,6 +30,7 @@ impl Ops {
             known: Arc::default(),
             cpu: Arc::default(),
             waiters: Arc::default(),
+            binding: Arc::default(),
         }
     }
 }

@@ -29,6 +29,13 @@ pub trait Members: Send + Sync {
         user: &User,
         check: &MemberCheck<'_>,
     ) -> Result<()>;
+    /// `Invalid` for the field `members`, if one of these users cannot join another chat.
+    async fn check_new_members(
+        &self,
+        tenant: TenantId,
+        users: &[User],
+        limits: MemberLimits,
+    ) -> Result<()>;
     async fn member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<Option<Member>>;
     async fn membership(
         &self,

@@ -4,8 +4,8 @@ use crate::search::{Digest, IndexWrite};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    Chat, ChatKey, Fingerprint, Gap, GapCause, Message, MessageKey, Number, Page, Rev, TenantId,
-    Token, Uid,
+    Chat, ChatKey, ExternalKey, Fingerprint, Gap, GapCause, Message, MessageKey, Number, Page, Rev,
+    TenantId, Token, Uid,
 };
 
 /// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact. A message
@@ -13,6 +13,13 @@ use model::{
 #[async_trait]
 pub trait Reader: Send + Sync {
     async fn chat(&self, tenant: TenantId, number: Number) -> Result<Lookup<Chat>>;
+    /// The number of the chat that has this key, or to which `Sequences::bind_external_key` has bound
+    /// it. A deleted chat has no key.
+    async fn chat_by_external_key(
+        &self,
+        tenant: TenantId,
+        key: &ExternalKey,
+    ) -> Result<Option<Number>>;
     /// Live chats with numbers above `after`, ascending.
     async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>>;
     /// If `number` is an alias, returns the message that it resolves to.

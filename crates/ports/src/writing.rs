@@ -4,7 +4,7 @@ use crate::reading::StoredRequest;
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ExistingRows, Keys, Plan};
-use model::{Fingerprint, Number, Partitions, Scope, TenantId, Uid};
+use model::{ExternalKey, Fingerprint, Number, Partitions, Scope, TenantId, Uid};
 
 /// The only way in which chats and messages are created and changed, except by `Upkeep`.
 #[async_trait]
@@ -51,6 +51,15 @@ pub trait Sequences: Send + Sync {
         number: Number,
         fingerprint: Fingerprint,
     ) -> Result<StoredRequest>;
+    /// Binds the key of a chat to a new number, before its create is published. The first binding
+    /// wins and is returned; it lasts until the chat is deleted. `NotFound` if the application is
+    /// deleted.
+    async fn bind_external_key(
+        &self,
+        tenant: TenantId,
+        key: &ExternalKey,
+        number: Number,
+    ) -> Result<Number>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

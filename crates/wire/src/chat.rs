@@ -10,6 +10,8 @@ pub struct Chat {
     pub number: u64,
     #[cfg_attr(feature = "schema", schema(format = "uuid"))]
     pub id: String,
+    /// The key with which the chat was created.
+    pub key: Option<String>,
     pub name: Option<String>,
     #[cfg_attr(feature = "schema", schema(value_type = Option<Map<String, Value>>))]
     pub metadata: Option<Json>,
@@ -31,6 +33,7 @@ impl From<model::Chat> for Chat {
         let model::Chat {
             number,
             uid,
+            external_key,
             name,
             metadata,
             hide_members,
@@ -44,6 +47,7 @@ impl From<model::Chat> for Chat {
         Self {
             number: number.get(),
             id: uid.to_string(),
+            key: external_key.map(String::from),
             name: name.map(String::from),
             metadata: metadata.map(Json::from),
             hide_members,
@@ -88,9 +92,13 @@ pub struct DeletedChat {
 #[derive(Debug, Default, Serialize)]
 pub struct NewChat {
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Json>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub members: Vec<String>,
 }

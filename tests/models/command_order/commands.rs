@@ -8,6 +8,7 @@ use model::testing::text_message;
 use model::{
     AppId, ChatKey, Content, FieldRevs, IfMatch, MessageKey, Metadata, Name, Number, Rev, Uid,
 };
+use std::collections::BTreeMap;
 
 /// The field an edit sets: the text is a chat's name or a message's content.
 #[derive(Clone, Copy, PartialEq)]
@@ -27,6 +28,8 @@ pub(super) fn create_chat() -> Command {
         name: Some(name(CREATED)),
         metadata: Some(metadata(CREATED)),
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: NOW,
     })
 }

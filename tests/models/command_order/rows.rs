@@ -160,6 +160,7 @@ fn write<T: Copy>(row: &mut Option<T>, inserted: Option<T>, updated: Option<T>) 
 impl Writes {
     pub(super) fn of(plan: &Plan) -> Self {
         let Plan {
+            new_members: _,
             new_chats,
             changed_chats,
             new_messages,
@@ -220,6 +221,7 @@ impl Row {
     fn to_chat(self) -> ChatRow {
         ChatRow {
             hide_members: false,
+            external_key: None,
             key: commands::chat(),
             uid: self.created.then(|| commands::uid(1)),
             fingerprint: None,

@@ -19,6 +19,7 @@ use ports::{
     ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Lookup, Members,
     NewApplication, ProfileStore, Reader, Sequences, Upkeep, Webhooks, Writer,
 };
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::future::Future;
 use std::sync::Arc;
@@ -263,6 +264,8 @@ pub(crate) fn create_chat(key: ChatKey) -> CreateChat {
         name: Some(Name::parse(format!("chat {}", key.number)).expect("the name is valid")),
         metadata: None,
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: NOW,
     }
 }

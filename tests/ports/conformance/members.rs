@@ -50,7 +50,7 @@ pub(super) async fn join(tenant: &Tenant, chat: u64, name: &str) -> bool {
     set(tenant, chat, name, MemberEdit::default()).await
 }
 
-async fn leave(tenant: &Tenant, chat: u64, name: &str) -> bool {
+pub(super) async fn leave(tenant: &Tenant, chat: u64, name: &str) -> bool {
     let (members, user, was_member) = (
         &tenant.store.members,
         user(name),

@@ -23,6 +23,11 @@ macro_rules! promises_of_the_store {
             a_tenant_cannot_revoke_the_key_of_another,
             only_the_keys_that_ended_last_are_kept,
         );
+        $each!(keyed_chats:
+            a_key_is_bound_to_one_number_until_its_chat_is_deleted,
+            a_replayed_chat_gets_its_key_unless_that_is_taken,
+            first_members_are_added_only_together_with_their_chat,
+        );
         $each!(members:
             a_user_joins_and_leaves_a_chat_once_and_both_are_logged,
             a_user_who_is_added_concurrently_joins_once,

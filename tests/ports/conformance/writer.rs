@@ -117,6 +117,7 @@ pub(crate) async fn a_chat_reads_back_as_it_was_written(store: Store) {
         name: create.name.clone(),
         metadata: create.metadata.clone(),
         hide_members: false,
+        external_key: None,
         messages_count: 0,
         members_count: 0,
         rev: Rev::CREATED,

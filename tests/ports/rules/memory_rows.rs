@@ -114,6 +114,7 @@ impl Inner {
         let ExistingRows {
             apps,
             chats,
+            members: _,
             parents: _,
             messages,
             renumbered: _,

@@ -57,6 +57,8 @@ fn create_chat(chat: u64) -> Command {
         name: Some(Name::parse("as created").unwrap()),
         metadata: None,
         hide_members: chat == 2,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: at(1),
     })
 }

@@ -8,8 +8,8 @@ use super::driver::Parameters;
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
-    AppId, Author, ChatKey, Content, Fingerprint, Image, KeyId, MessageKey, Metadata, Millis, Name,
-    Number, Quota, Rev, Role, Scope, State, TenantId, Token, Uid, User,
+    AppId, Author, ChatKey, Content, ExternalKey, Fingerprint, Image, KeyId, MessageKey, Metadata,
+    Millis, Name, Number, Quota, Rev, Role, Scope, State, TenantId, Token, Uid, User,
 };
 
 pub(super) trait Bind {
@@ -60,6 +60,7 @@ stored_as! {
     Name: |name| name.as_str().to_owned();
     Author: |author| author.as_str().to_owned();
     User: |user| user.as_str().to_owned();
+    ExternalKey: |key| key.as_str().to_owned();
     Role: |role| role.as_str().to_owned();
     Image: |image| image.as_str().to_owned();
     Content: |content| content.as_str().to_owned();

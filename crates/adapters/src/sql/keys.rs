@@ -1,6 +1,7 @@
-//! The conditions that select a row by its primary key.
+//! The conditions that select a row by a unique key.
 
 pub(super) const CHAT_KEY: &str = "app_id = ? AND number = ?";
 pub(super) const MESSAGE_KEY: &str = "app_id = ? AND chat_number = ? AND number = ?";
 pub(super) const PRECONDITION_KEY: &str = "app_id = ? AND chat_number = ? AND rev = ?";
 pub(super) const SCOPE_KEY: &str = "app_id = ? AND kind = ? AND chat_number = ?";
+pub(super) const EXTERNAL_KEY: &str = "app_id = ? AND external_key = ?";

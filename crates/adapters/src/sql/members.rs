@@ -9,7 +9,7 @@ use super::fold::add_to_counts_sql;
 use super::list::{ListQuery, page};
 use super::member_chats::chats_of_member;
 use super::read_positions::ReadPosition;
-use super::statement::{insert, insert_chunks};
+use super::statement::{insert, insert_chunks, placeholders, select_chunks};
 use super::tx::Session;
 use super::writer::write_ledger;
 use super::{SqlStore, Tx};
@@ -74,6 +74,16 @@ impl Members for SqlStore {
             None => Ok(()),
         })
         .await
+    }
+
+    async fn check_new_members(
+        &self,
+        tenant: TenantId,
+        users: &[User],
+        limits: MemberLimits,
+    ) -> Result<()> {
+        let mut session = self.backend.session(&self.reads).await?;
+        check_chats_of_users(&mut session, tenant.app(), users, limits, "members").await
     }
 
     async fn member(&self, tenant: TenantId, chat: Number, user: &User) -> Result<Option<Member>> {
@@ -219,7 +229,14 @@ async fn add(
     edit: MemberEdit,
     limits: MemberLimits,
 ) -> Result<()> {
-    check_chats_of_user(tx.session(), chat.app, user, limits.chats_of_user, "user").await?;
+    check_chats_of_users(
+        tx.session(),
+        chat.app,
+        std::slice::from_ref(user),
+        limits,
+        "user",
+    )
+    .await?;
     let member = Member {
         user: user.clone(),
         role: edit.role.unwrap_or_default(),
@@ -296,22 +313,31 @@ async fn last_message(tx: &mut Tx, chat: ChatKey, through: u64) -> Result<u64> {
     row.map_or(Ok(0), |row| ColumnReader::over(&row).count())
 }
 
-/// Fails if the user is in `limit` chats already.
-async fn check_chats_of_user(
+/// Fails if one of these users cannot join another chat.
+async fn check_chats_of_users(
     session: &mut Session,
     app: AppId,
-    user: &User,
-    limit: u64,
+    users: &[User],
+    limits: MemberLimits,
     field: &'static str,
 ) -> Result<()> {
-    let sql = "SELECT COUNT(chat_number) FROM members WHERE app_id = ? AND user = ?";
-    let count = session.fetch_optional(sql, (app, user)).await?;
-    if count.map_or(Ok(0), |row| ColumnReader::over(&row).count())? < limit {
-        return Ok(());
+    for users in select_chunks(users) {
+        let sql = format!(
+            "SELECT user, COUNT(chat_number) FROM members{} WHERE app_id = ? AND user IN ({}) GROUP BY user",
+            session.dialect().by_key,
+            placeholders(users.len())
+        );
+        for row in &session.fetch_all(sql, (app, users)).await? {
+            let mut row = ColumnReader::over(row);
+            let (user, chats) = (row.user()?, row.count()?);
+            if chats >= limits.chats_of_user {
+                let problem = format!("'{}' is a member of {chats} chats already", user.as_str());
+                let fix = "remove the user from one of them first";
+                return Err(Error::invalid(field, InvalidValue::new(problem, fix)));
+            }
+        }
     }
-    let problem = format!("'{}' is a member of {limit} chats already", user.as_str());
-    let fix = "remove the user from one of them first";
-    Err(Error::invalid(field, InvalidValue::new(problem, fix)))
+    Ok(())
 }
 
 /// Each member with its `since`.

@@ -4,7 +4,7 @@
 use super::decode::{
     ColumnReader, KIND_MEMBERS, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request,
 };
-use super::keys::{MESSAGE_KEY, PRECONDITION_KEY, SCOPE_KEY};
+use super::keys::{EXTERNAL_KEY, MESSAGE_KEY, PRECONDITION_KEY, SCOPE_KEY};
 use super::list::{ListQuery, page, skip_damaged};
 use super::pool::Connections;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
@@ -14,7 +14,8 @@ use super::{Backend, SqlStore};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{
-    AppId, Chat, ChatKey, Gap, Message, MessageKey, Number, Page, Rev, Scope, State, TenantId, Uid,
+    AppId, Chat, ChatKey, ExternalKey, Gap, Message, MessageKey, Number, Page, Rev, Scope, State,
+    TenantId, Uid,
 };
 use ports::{Lookup, MessagePage, Reader, StoredRequest, Window};
 use std::collections::HashMap;
@@ -65,6 +66,16 @@ impl Reader for SqlStore {
             }
         }
         self.gap_or_absent(Scope::Chats(tenant.app()), number).await
+    }
+
+    async fn chat_by_external_key(
+        &self,
+        tenant: TenantId,
+        key: &ExternalKey,
+    ) -> Result<Option<Number>> {
+        let sql = format!("SELECT number FROM chats WHERE {EXTERNAL_KEY}");
+        let row = self.fetch_optional(sql, (tenant, key)).await?;
+        row.map(|row| ColumnReader::over(&row).number()).transpose()
     }
 
     async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>> {

@@ -9,9 +9,9 @@ use super::decode::ColumnReader;
 use super::driver::Parameters;
 use model::error::Result;
 use model::rows::{ChatRow, ChatTotals, MessageRow};
-use model::{Author, Chat, Content, FixedFields, Name};
+use model::{Author, Chat, Content, ExternalKey, FixedFields, Name};
 
-pub(super) const CHAT_COLUMNS: [&str; 13] = [
+pub(super) const CHAT_COLUMNS: [&str; 14] = [
     "app_id",
     "number",
     "uid",
@@ -21,6 +21,7 @@ pub(super) const CHAT_COLUMNS: [&str; 13] = [
     "metadata",
     "metadata_rev",
     "hide_members",
+    "external_key",
     "state",
     "rev",
     "created_at",
@@ -50,7 +51,7 @@ pub(super) const MESSAGE_COLUMNS: [&str; 19] = [
 ];
 
 /// The columns whose bytes count against the quota. A deleted row has NULL in them.
-pub(super) const CHAT_TEXTS: TextColumns = TextColumns(&[&["name", "metadata"]]);
+pub(super) const CHAT_TEXTS: TextColumns = TextColumns(&[&["name", "metadata", "external_key"]]);
 pub(super) const MESSAGE_TEXTS: TextColumns =
     TextColumns(&[&["content", "metadata"], &FIXED_TEXTS]);
 const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
@@ -85,6 +86,7 @@ impl Bind for ChatRow {
             metadata,
             metadata_rev,
             hide_members,
+            external_key,
             state,
             rev,
             created_at,
@@ -100,6 +102,7 @@ impl Bind for ChatRow {
             metadata,
             metadata_rev,
             hide_members,
+            external_key,
             state,
             rev,
             created_at,
@@ -166,6 +169,7 @@ impl ColumnReader<'_> {
             metadata: self.metadata()?,
             metadata_rev: self.rev()?,
             hide_members: self.flag()?,
+            external_key: self.text(ExternalKey::from_stored)?,
             state: self.state()?,
             rev: self.rev()?,
             created_at: self.millis()?,

@@ -1,14 +1,16 @@
-//! `Sequences`: blocks of numbers, jump marks, and the numbers that keyed chat creates are bound
-//! to.
+//! `Sequences`: blocks of numbers, jump marks, and the numbers to which keys of chats are bound.
 
+use super::applications::lock_application;
 use super::decode::{ColumnReader, damaged, scope_columns, stored_request};
-use super::keys::SCOPE_KEY;
+use super::keys::{EXTERNAL_KEY, SCOPE_KEY};
 use super::restore::Restores;
+use super::rows::CHAT_COLUMNS;
 use super::statement::insert;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::{AppId, Fingerprint, InvalidValue, Number, Scope, TenantId, Uid};
+use model::rows::ChatRow;
+use model::{AppId, ExternalKey, Fingerprint, InvalidValue, Number, Scope, TenantId, Uid, clock};
 use ports::{Block, BlockRequest, Sequences, StoredRequest, UnusedNumbers};
 use std::collections::BTreeMap;
 
@@ -53,6 +55,16 @@ impl Sequences for SqlStore {
         fingerprint: Fingerprint,
     ) -> Result<StoredRequest> {
         self.write(async |tx| bind_chat(tx, tenant, uid, number, fingerprint).await)
+            .await
+    }
+
+    async fn bind_external_key(
+        &self,
+        tenant: TenantId,
+        key: &ExternalKey,
+        number: Number,
+    ) -> Result<Number> {
+        self.write(async |tx| bind_external_key(tx, tenant, key, number).await)
             .await
     }
 }
@@ -196,4 +208,28 @@ async fn bind_chat(
         number,
         fingerprint,
     })
+}
+
+async fn bind_external_key(
+    tx: &mut Tx,
+    tenant: TenantId,
+    key: &ExternalKey,
+    number: Number,
+) -> Result<Number> {
+    // A row that is added after the deletion of the application would never be removed.
+    let lock = tx.dialect().share_lock;
+    if !lock_application(tx, tenant, lock).await? {
+        return Err(Error::NotFound);
+    }
+    // If two transactions bind the same key, one of them fails with `Conflict`.
+    let sql = format!("SELECT number FROM chats WHERE {EXTERNAL_KEY}");
+    if let Some(row) = tx.fetch_optional(sql, (tenant, key)).await? {
+        return ColumnReader::over(&row).number();
+    }
+    let stub = ChatRow {
+        external_key: Some(key.clone()),
+        ..ChatRow::stub(tenant.app().chat(number), clock::now())
+    };
+    tx.run(insert("chats", &CHAT_COLUMNS, 1), stub).await?;
+    Ok(number)
 }

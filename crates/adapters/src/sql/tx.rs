@@ -71,6 +71,10 @@ impl Session {
         self.end(was_idle, done)
     }
 
+    pub(super) fn dialect(&self) -> &'static super::Dialect {
+        self.backend.dialect
+    }
+
     fn start(&mut self) -> bool {
         std::mem::replace(&mut self.idle, false)
     }
@@ -114,7 +118,7 @@ impl Tx {
     }
 
     pub(super) fn dialect(&self) -> &'static super::Dialect {
-        self.session.backend.dialect
+        self.session.dialect()
     }
 
     pub(super) async fn run(&mut self, sql: impl Into<String>, values: impl Bind) -> Result<u64> {

@@ -8,7 +8,8 @@ use super::changes::log_changes;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
 use super::driver::Parameters;
-use super::keys::{CHAT_KEY, MESSAGE_KEY, PRECONDITION_KEY};
+use super::keys::{CHAT_KEY, EXTERNAL_KEY, MESSAGE_KEY, PRECONDITION_KEY};
+use super::members::{self, MEMBER_KEY};
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
@@ -16,8 +17,10 @@ use super::watermarks::explained;
 use super::{SqlStore, Tx, purge_cursors};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::{Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition};
-use model::{MessageKey, Partitions, Scope, State, clock};
+use model::rows::{
+    ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition,
+};
+use model::{AppId, Change, MessageKey, Partitions, Scope, State, Subject, clock};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,6 +75,8 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
             existing.chats.insert(row.key, row);
         }
     }
+    read_external_keys(tx, keys, &mut existing).await?;
+    read_members(tx, keys, &mut existing).await?;
     for chunk in select_chunks(keys.parents.iter().copied()) {
         let condition = any_of(CHAT_KEY, chunk.len());
         let sql = format!("SELECT app_id, number FROM chats{by_key} WHERE {condition}");
@@ -106,6 +111,39 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     }
     renumber_explained(tx, keys, &mut existing).await?;
     Ok(existing)
+}
+
+/// Usually the chat that is created has its key already. Another one has it only in a replay.
+async fn read_external_keys(tx: &mut Tx, keys: &Keys, existing: &mut ExistingRows) -> Result<()> {
+    for (app, key) in &keys.external_keys {
+        let has_key = |row: &ChatRow| row.key.app == *app && row.external_key.as_ref() == Some(key);
+        if existing.chats.values().any(has_key) {
+            continue;
+        }
+        let sql = format!(
+            "SELECT {} FROM chats WHERE {EXTERNAL_KEY}",
+            CHAT_COLUMNS.join(", ")
+        );
+        if let Some(row) = tx.fetch_optional(sql, (app, key)).await? {
+            let row = ColumnReader::over(&row).chat_row()?;
+            existing.chats.insert(row.key, row);
+        }
+    }
+    Ok(())
+}
+
+/// If another transaction adds one of them now, the plan conflicts.
+async fn read_members(tx: &mut Tx, keys: &Keys, existing: &mut ExistingRows) -> Result<()> {
+    for chunk in select_chunks(&keys.members) {
+        let (by_key, condition) = (tx.dialect().by_key, any_of(MEMBER_KEY, chunk.len()));
+        let sql =
+            format!("SELECT app_id, chat_number, user FROM members{by_key} WHERE {condition}");
+        for row in &tx.fetch_all(sql, chunk).await? {
+            let mut row = ColumnReader::over(row);
+            existing.members.insert((row.chat_key()?, row.user()?));
+        }
+    }
+    Ok(())
 }
 
 /// Takes new numbers for late creates that are not stored yet, if their own number was explained as
@@ -163,6 +201,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     let Plan {
         new_chats,
         changed_chats,
+        new_members,
         new_messages,
         changed_messages,
         ledger,
@@ -173,12 +212,15 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         aliases: _,
         commit: _,
     } = plan;
+    // Deleted chats first, because others may get their keys.
+    let mut changed: Vec<&ChatRow> = changed_chats.iter().collect();
+    changed.sort_by_key(|row| row.external_key.is_some());
+    for row in changed {
+        update(tx, "chats", &CHAT_COLUMNS, CHAT_KEY, row.parameters()).await?;
+    }
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());
         tx.run(sql, chunk).await?;
-    }
-    for row in changed_chats {
-        update(tx, "chats", &CHAT_COLUMNS, CHAT_KEY, row.parameters()).await?;
     }
     for chunk in insert_chunks(new_messages, |row| 150 + row.text_bytes()) {
         let sql = insert("messages", &MESSAGE_COLUMNS, chunk.len());
@@ -203,7 +245,27 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     let chats = new_chats.iter().chain(changed_chats);
     let deleted = chats.filter(|row| row.state == State::Deleted);
     purge_cursors::start(tx, &deleted.map(|row| row.key).collect()).await?;
-    log_changes(tx, changes).await.map(drop)
+    let of_chats = new_members.chunk_by(|a, b| a.0 == b.0);
+    let added = of_chats.map(|members| (members[0].0, (members.len() as u64).cast_signed()));
+    members::add_to_counts(tx, &added.collect::<Vec<_>>()).await?;
+    let ends = log_changes(tx, changes).await?;
+    // Their `since` is known only now, so these rows are written after the log.
+    let since: BTreeMap<AppId, i64> = changes
+        .iter()
+        .map(|(app, changes)| (*app, last_join(changes, ends[app])))
+        .collect();
+    let rows = new_members
+        .iter()
+        .map(|(chat, member)| (*chat, member, since[&chat.app]));
+    members::insert_members(tx, &rows.collect::<Vec<_>>()).await
+}
+
+/// The position of the last new member among changes that end at `end`. The first members of a chat
+/// then get no events about each other.
+fn last_join(changes: &[Change], end: i64) -> i64 {
+    let is_join = |change: &Change| matches!(change.subject, Subject::Member(_));
+    let later = changes.iter().rev().position(is_join).unwrap_or(0);
+    end - (later as u64).cast_signed()
 }
 
 /// Writes those of these results that are not stored yet.

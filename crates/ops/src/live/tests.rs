@@ -397,6 +397,10 @@ impl Members for OneUser {
         unreachable!("readers do not call this")
     }
 
+    async fn check_new_members(&self, _: TenantId, _: &[User], _: MemberLimits) -> Result<()> {
+        unreachable!("readers do not call this")
+    }
+
     async fn member(&self, _: TenantId, _: Number, _: &User) -> Result<Option<Member>> {
         unreachable!("readers do not call this")
     }

@@ -4,10 +4,10 @@
 //! is logged as the create, whatever came before it.
 
 use model::rows::{ExistingRows, Plan};
-use model::{AppId, Change, ChangeKind, ChatKey, MessageKey, State, Subject, Uid};
+use model::{AppId, Change, ChangeKind, ChangedMember, ChatKey, MessageKey, State, Subject, Uid};
 use std::collections::BTreeMap;
 
-/// The changes of each application: those of chats first, then those of messages, each in the order
+/// The changes of each application: those of chats, of members, and of messages, each in the order
 /// of their numbers.
 pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<AppId, Vec<Change>> {
     let mut chats: BTreeMap<ChatKey, ChangeKind> = BTreeMap::new();
@@ -35,6 +35,18 @@ pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<A
             kind,
             chat: key.number,
             subject: Subject::Chat,
+        });
+    }
+    for (chat, member) in &plan.new_members {
+        changes.entry(chat.app).or_default().push(Change {
+            kind: ChangeKind::Created,
+            chat: chat.number,
+            subject: Subject::Member(ChangedMember {
+                user: member.user.clone(),
+                role: member.role,
+                muted: member.muted,
+                is_private: false,
+            }),
         });
     }
     for (key, kind) in messages {

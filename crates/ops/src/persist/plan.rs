@@ -10,7 +10,8 @@ use model::rows::{
     Precondition, RowToIndex,
 };
 use model::{
-    AppId, ChatKey, Content, ContentRevs, Message, MessageKey, Metadata, Millis, Rev, State, Uid,
+    AppId, ChatKey, Content, ContentRevs, ExternalKey, Member, Message, MessageKey, Metadata,
+    Millis, Rev, Role, State, Uid, User,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -49,8 +50,16 @@ fn keys_of(commands: &[Command], are_new: bool) -> Keys {
                 keys.parents.insert(key.chat);
                 keys.messages.insert(*key);
             }
-            Command::CreateChat(CreateChat { key, .. })
-            | Command::EditChat(EditChat { key, .. })
+            Command::CreateChat(create) => {
+                keys.chats.insert(create.key);
+                let external_key = create.external_key.clone();
+                keys.external_keys
+                    .extend(external_key.map(|key| (create.key.app, key)));
+                let members = create.members.keys();
+                keys.members
+                    .extend(members.map(|user| (create.key, user.clone())));
+            }
+            Command::EditChat(EditChat { key, .. })
             | Command::DeleteChat(DeleteChat { key, .. }) => {
                 keys.chats.insert(*key);
             }
@@ -85,6 +94,7 @@ struct WorkingCopy<'a> {
     before: &'a ExistingRows,
     now: Millis,
     chats: BTreeMap<ChatKey, ChatRow>,
+    new_members: BTreeMap<(ChatKey, User), Role>,
     messages: BTreeMap<MessageKey, MessageRow>,
     by_uid: HashMap<(AppId, Uid), MessageKey>,
     /// The conditions checked in this batch, and whether they held.
@@ -103,6 +113,7 @@ impl<'a> WorkingCopy<'a> {
             before,
             now,
             chats: BTreeMap::new(),
+            new_members: BTreeMap::new(),
             messages: BTreeMap::new(),
             by_uid,
             preconditions: BTreeMap::new(),
@@ -190,9 +201,26 @@ impl<'a> WorkingCopy<'a> {
             if row.metadata_rev == Rev::CREATED {
                 row.metadata.clone_from(&create.metadata);
             }
+            let is_free = |key: &ExternalKey| !self.has_other_chat(create.key, key);
+            row.external_key = create.external_key.clone().filter(is_free);
+            for (user, role) in &create.members {
+                let member = (create.key, user.clone());
+                if !self.before.members.contains(&member) {
+                    self.new_members.insert(member, *role);
+                }
+            }
         }
         self.chats.insert(row.key, row);
         outcome
+    }
+
+    /// Whether another chat of the same application has this key.
+    fn has_other_chat(&self, own: ChatKey, key: &ExternalKey) -> bool {
+        let chats = self.chats.keys().chain(self.before.chats.keys());
+        let others = chats.filter(|chat| chat.app == own.app && **chat != own);
+        others
+            .filter_map(|chat| self.chat(*chat))
+            .any(|row| row.external_key.as_ref() == Some(key))
     }
 
     fn edit_chat(&mut self, edit: &EditChat) -> CommandOutcome {
@@ -217,6 +245,7 @@ impl<'a> WorkingCopy<'a> {
         self.change_chat(delete.key, delete.rev, delete.accepted_at, |row| {
             row.state = State::Deleted;
             row.name = None;
+            row.external_key = None;
             row.metadata = None;
         })
     }
@@ -387,6 +416,7 @@ impl<'a> WorkingCopy<'a> {
             before,
             now,
             chats,
+            new_members,
             messages,
             by_uid: _,
             preconditions,
@@ -416,6 +446,19 @@ impl<'a> WorkingCopy<'a> {
                 Some(old) if *old != row => plan.changed_chats.push(row),
                 Some(_) => {}
             }
+        }
+        for ((chat, user), role) in new_members {
+            *changes.entry(CountKey::MessagesOf(chat)).or_default() +=
+                Count::of_bytes(Member::text_bytes(&user));
+            plan.new_members.push((
+                chat,
+                Member {
+                    user,
+                    role,
+                    read_through: 0,
+                    muted: false,
+                },
+            ));
         }
         for (key, row) in messages {
             let old = before.messages.get(&key);

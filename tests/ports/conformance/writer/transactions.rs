@@ -127,6 +127,8 @@ pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
     let foreign = Tenant::with_chats(&store, 1).await;
     foreign.create_messages(1, [1]).await;
     let keys = Keys {
+        external_keys: [].into(),
+        members: [].into(),
         apps: [tenant.app(), AppId::from_random(rand::random())].into(),
         chats: [tenant.chat(2), tenant.chat(3)].into(),
         parents: [tenant.chat(1), tenant.chat(4)].into(),

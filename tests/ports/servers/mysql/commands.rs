@@ -44,6 +44,8 @@ pub(super) async fn create_chat(store: &SqlStore) -> Command {
         name: None,
         metadata: None,
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: Millis::new(0),
     })
 }
@@ -64,3 +66,4 @@ pub(super) async fn apply_with_retries(store: &SqlStore, command: &Command) -> C
         other => panic!("the command was not applied: {other:?}"),
     }
 }
+use std::collections::BTreeMap;

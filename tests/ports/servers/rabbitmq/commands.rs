@@ -6,6 +6,7 @@ use model::command::{
 use model::error::{Error, Result};
 use model::{AppId, ChatKey, Millis, Number, Rev, Uid};
 use ports::{Deliveries, Delivery, Publisher, Subscriber};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The maximum time until a delivery arrives.
@@ -35,6 +36,8 @@ pub(crate) fn new_chat(n: u64) -> Envelope {
         name: None,
         metadata: None,
         hide_members: false,
+        external_key: None,
+        members: BTreeMap::new(),
         accepted_at: Millis::new(0),
     }))
 }

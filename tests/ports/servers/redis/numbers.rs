@@ -8,7 +8,7 @@ use adapters::sql::{SqlStore, open_sqlite};
 use async_trait::async_trait;
 use futures::future::join_all;
 use model::error::{Error, Result};
-use model::{AppId, Fingerprint, Number, Scope, TenantId, Uid};
+use model::{AppId, ExternalKey, Fingerprint, Number, Scope, TenantId, Uid};
 use ports::{Block, BlockRequest, NumberGrant, Numbers, Sequences, StoredRequest, UnusedNumbers};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -120,6 +120,10 @@ impl Sequences for CountingSequences {
 
     async fn give_back(&self, _: &[UnusedNumbers]) -> Result<()> {
         panic!("processes that share blocks do not give numbers back")
+    }
+
+    async fn bind_external_key(&self, _: TenantId, _: &ExternalKey, _: Number) -> Result<Number> {
+        unreachable!("numbers bind no keys")
     }
 
     async fn bind_chat(
