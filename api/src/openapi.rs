@@ -98,23 +98,32 @@ fn complete_components(components: &mut Value) {
 fn flatten(schemas: &mut Map<String, Value>) {
     let before = schemas.clone();
     for schema in schemas.values_mut() {
-        let Some(Value::Array(parts)) = schema.get("allOf").cloned() else {
+        if schema.get("allOf").is_none() {
             continue;
-        };
-        let mut properties = Map::new();
-        for part in parts {
-            let name = part["$ref"]
-                .as_str()
-                .and_then(|reference| reference.rsplit('/').next());
-            let part = name.map_or(&part, |name| &before[name]);
-            properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
         }
         *schema = json!({
             "type": "object",
             "description": schema["description"],
-            "properties": properties,
+            "properties": properties_of(schema, &before),
         });
     }
+}
+
+/// Those of a schema and of all its parts.
+fn properties_of(schema: &Value, schemas: &Map<String, Value>) -> Map<String, Value> {
+    let name = schema["$ref"]
+        .as_str()
+        .and_then(|path| path.rsplit('/').next());
+    let schema = name.map_or(schema, |name| &schemas[name]);
+    let parts = schema["allOf"].as_array().into_iter().flatten();
+    let own = schema["properties"]
+        .as_object()
+        .cloned()
+        .unwrap_or_default();
+    parts
+        .flat_map(|part| properties_of(part, schemas))
+        .chain(own)
+        .collect()
 }
 
 /// Refuses unknown fields. Only requests and problems can leave out fields.

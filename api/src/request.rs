@@ -3,6 +3,7 @@
 
 pub(crate) mod auth;
 pub(crate) mod body;
+pub(crate) mod chat_order;
 pub(crate) mod conditions;
 pub(crate) mod fields;
 mod form;

@@ -2,7 +2,7 @@
 //! yet.
 
 use crate::description::{Describe, RouteDescription};
-use crate::request::query::encode;
+use crate::request::query::{QueryString, encode};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, Uri, header};
@@ -87,18 +87,33 @@ impl ListResponse {
         let list = List::<T, C> { data, next };
         let mut response = Self::new(&list);
         if let Some(next) = list.next {
-            response.link_next(
-                uri,
-                &[("after", &next.to_string()), ("limit", &limit.to_string())],
-            );
+            response.link_after(uri, &next, limit);
         }
         response
     }
 
-    /// Adds a `Link` to the next page (RFC 8288): the same path with these parameters.
+    /// Adds a `Link` to the page after this cursor.
+    pub(crate) fn link_after(&mut self, uri: &Uri, next: &impl ToString, limit: u32) {
+        self.link_next(
+            uri,
+            &[("after", &next.to_string()), ("limit", &limit.to_string())],
+        );
+    }
+
+    /// Adds a `Link` to the next page (RFC 8288): the same request with these parameters, and
+    /// without others that select a page.
     pub(crate) fn link_next(&mut self, uri: &Uri, parameters: &[(&str, &str)]) {
-        let pairs: Vec<String> = parameters
+        let sent = QueryString::parse(uri.query().unwrap_or_default()).into_pairs();
+        let is_replaced = |name: &str| {
+            matches!(name, "after" | "before" | "page")
+                || parameters.iter().any(|new| new.0 == name)
+        };
+        let sent = sent
             .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        let pairs: Vec<String> = sent
+            .filter(|(name, _)| !is_replaced(name))
+            .chain(parameters.iter().copied())
             .map(|(name, value)| format!("{name}={}", encode(value)))
             .collect();
         let link = format!("<{}?{}>; rel=\"next\"", uri.path(), pairs.join("&"));

@@ -13,6 +13,7 @@ mod administration;
 mod applications;
 mod chats;
 mod events;
+mod inbox;
 mod members;
 mod messages;
 mod profiles;
@@ -74,6 +75,7 @@ pub(crate) fn all() -> Vec<Route> {
         search::routes(),
         members::routes(),
         profiles::routes(),
+        inbox::routes(),
         reads::routes(),
         events::routes(),
         webhooks::routes(),

@@ -94,6 +94,17 @@ CREATE TABLE IF NOT EXISTS messages (
     UNIQUE KEY messages_by_uid (uid, app_id)
 ) ENGINE = InnoDB;
 
+-- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
+-- message, or 0. Deleted messages count for both.
+CREATE TABLE IF NOT EXISTS activity (
+    app_id BIGINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    last_number BIGINT NOT NULL,
+    active_at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, chat_number),
+    KEY activity_by_time (app_id, active_at, chat_number)
+) ENGINE = InnoDB;
+
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
 CREATE TABLE IF NOT EXISTS preconditions (
     app_id BIGINT NOT NULL,

@@ -89,6 +89,17 @@ CREATE TABLE messages (
 ) STRICT, WITHOUT ROWID;
 CREATE UNIQUE INDEX messages_by_uid ON messages (uid, app_id);
 
+-- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
+-- message, or 0. Deleted messages count for both.
+CREATE TABLE activity (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    last_number INTEGER NOT NULL,
+    active_at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, chat_number)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX activity_by_time ON activity (app_id, active_at, chat_number);
+
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
 CREATE TABLE preconditions (
     app_id INTEGER NOT NULL,

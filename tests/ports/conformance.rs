@@ -9,6 +9,7 @@ pub(crate) mod applications;
 pub(crate) mod changes;
 pub(crate) mod fixture;
 pub(crate) mod gaps;
+pub(crate) mod inbox;
 pub(crate) mod keyed_chats;
 pub(crate) mod limiter;
 pub(crate) mod members;

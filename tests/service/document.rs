@@ -63,6 +63,8 @@ fn the_document_describes_all_routes() {
         "GET /api/v1/applications/{token}/users/{user}",
         "PUT /api/v1/applications/{token}/users/{user}",
         "GET /api/v1/applications/{token}/users/{user}/chats",
+        "GET /api/v1/applications/{token}/users/{user}/chats/{chat_number}",
+        "GET /api/v1/applications/{token}/users/{user}/unread",
         "PUT /api/v1/applications/{token}/chats/{chat_number}/read",
         "PUT /api/v1/applications/{token}/chats/{chat_number}/typing",
         "GET /api/v1/applications/{token}/chats/{chat_number}/members",

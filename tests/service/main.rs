@@ -21,6 +21,7 @@ mod forms;
 mod headers_and_admin_port;
 mod http1;
 mod idempotency;
+mod inbox;
 mod keyed_chats;
 mod keys;
 mod limits;

@@ -53,6 +53,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
             "GET /users",
             "GET /users/bob",
             "GET /users/bob/chats",
+            "GET /users/bob/unread",
         ],
     ),
     ("delete the messages of others", &["DELETE CHAT/messages/2"]),

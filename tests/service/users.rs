@@ -56,7 +56,7 @@ fn event(name: &str, text: &str) -> (String, String) {
 }
 
 /// Every route that is open to users needs a reason, because a new one is closed.
-const OPEN_TO_USERS: [&str; 17] = [
+const OPEN_TO_USERS: [&str; 20] = [
     "DELETE /chats/{chat_number}/members/{user}",
     "GET /chats/{chat_number}/members",
     "GET /users/{user}",
@@ -69,7 +69,10 @@ const OPEN_TO_USERS: [&str; 17] = [
     "GET /chats/{chat_number}/messages/{message_number}",
     "GET /chats/{chat_number}/messages/{message_number}/status",
     "GET /events",
+    "GET /messages/search",
     "GET /users/{user}/chats",
+    "GET /users/{user}/chats/{chat_number}",
+    "GET /users/{user}/unread",
     "PATCH /chats/{chat_number}/messages/{message_number}",
     "POST /chats/{chat_number}/messages",
     "PUT /chats/{chat_number}/read",

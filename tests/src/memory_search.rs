@@ -150,6 +150,7 @@ fn in_scope(document: &IndexDocument, tenant: TenantId, request: &SearchRequest)
         && request
             .chat
             .is_none_or(|chat| entry.key.chat.number == chat)
+        && (request.among.is_empty() || request.among.contains(&entry.key.chat.number))
         && (request.authors.is_empty()
             || author
                 .as_ref()

@@ -34,7 +34,7 @@ impl From<&model::Message> for EntityTag {
 impl From<&model::Chat> for EntityTag {
     fn from(chat: &model::Chat) -> Self {
         let FieldRevs { text, metadata } = chat.field_revs;
-        let shown = digest(&(chat.messages_count, chat.members_count));
+        let shown = digest(&(chat.messages_count, chat.members_count, chat.active_at));
         Self(format!("{}-{}-{shown}", text.get(), metadata.get()))
     }
 }

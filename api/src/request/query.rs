@@ -241,6 +241,23 @@ impl Parameter for Author {
     }
 }
 
+impl Parameter for bool {
+    fn from_text(text: &str) -> Result<Self, InvalidValue> {
+        match text.to_ascii_lowercase().as_str() {
+            "true" | "1" => Ok(true),
+            "false" | "0" => Ok(false),
+            _ => Err(InvalidValue::new(
+                "is neither true nor false",
+                "send one of the two",
+            )),
+        }
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "boolean" })
+    }
+}
+
 impl Parameter for Millis {
     fn from_text(text: &str) -> Result<Self, InvalidValue> {
         parse_time(text)

@@ -4,6 +4,7 @@ use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
+use crate::request::chat_order::{cursor, read_order};
 use crate::request::conditions::EntityTag;
 use crate::request::fields::{Field, Fields, RequestBody, array, json_type};
 use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
@@ -16,7 +17,7 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use model::{ExternalKey, InvalidValue, Name, Page, Role, User};
+use model::{ChatOrder, ExternalKey, InvalidValue, Name, Page, Role, User};
 use ops::{ChatEdit, KeyedChat, MaybeStored, NewChat};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -24,9 +25,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{Accepted, Chat, Gap, List, NotYetStored};
+use wire::{Accepted, Chat, Cursor, Gap, List, NotYetStored};
 
-type ChatList = List<Chat>;
+type ChatList = List<Chat, Cursor>;
 type GapList = List<Gap>;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -147,13 +148,13 @@ impl RequestBody for ChatEdit {
     }
 }
 
-/// The page of a list of chats or gaps.
-struct NumbersQuery {
+/// The page of a list of gaps.
+struct GapsQuery {
     after: u64,
     limit: u32,
 }
 
-impl RequestQuery for NumbersQuery {
+impl RequestQuery for GapsQuery {
     fn read(query: &mut QueryString) -> Self {
         Self {
             after: query.after("Only numbers above this one.").unwrap_or(0),
@@ -164,7 +165,8 @@ impl RequestQuery for NumbersQuery {
 
 struct ChatsQuery {
     key: Option<ExternalKey>,
-    page: NumbersQuery,
+    order: ChatOrder,
+    limit: u32,
 }
 
 impl RequestQuery for ChatsQuery {
@@ -174,7 +176,8 @@ impl RequestQuery for ChatsQuery {
         }
         Self {
             key: query.optional("key", "Only the chat with this key, if there is one."),
-            page: NumbersQuery::read(query),
+            order: read_order(query),
+            limit: query.limit(),
         }
     }
 }
@@ -250,7 +253,7 @@ fn shown(status: StatusCode, chat: model::Chat) -> Response {
     tag.add_to(json(status, &Chat::from(chat)))
 }
 
-/// List chats by number, ascending.
+/// List chats by number or by activity, or find one by its key.
 #[utoipa::path(
     get,
     path = "/applications/{token}/chats",
@@ -259,23 +262,21 @@ fn shown(status: StatusCode, chat: model::Chat) -> Response {
 async fn list_chats(
     State(api): State<Arc<ApiState>>,
     tenant: TenantRequest,
-    ParsedQuery(ChatsQuery {
-        key,
-        page: NumbersQuery { after, limit },
-    }): ParsedQuery<ChatsQuery>,
+    ParsedQuery(ChatsQuery { key, order, limit }): ParsedQuery<ChatsQuery>,
 ) -> Result<ListResponse, HttpProblem> {
     let page = match key {
         Some(key) => Page {
             data: Vec::from_iter(api.ops.chat_by_key(tenant.id, &key).await?),
             next: None,
         },
-        None => api.ops.chats(tenant.id, after, limit).await?,
+        None => api.ops.chats(tenant.id, order, limit).await?,
     };
+    let next = page.next.map(|last| cursor(order, last));
     Ok(ListResponse::of::<Chat, _>(
         &tenant.uri,
         limit,
         page.data,
-        page.next,
+        next,
     ))
 }
 
@@ -377,7 +378,7 @@ async fn list_gaps(
     State(api): State<Arc<ApiState>>,
     ChatRequest(tenant): ChatRequest,
     ChatNumber(chat): ChatNumber,
-    ParsedQuery(NumbersQuery { after, limit }): ParsedQuery<NumbersQuery>,
+    ParsedQuery(GapsQuery { after, limit }): ParsedQuery<GapsQuery>,
 ) -> Result<ListResponse, HttpProblem> {
     let page = api.ops.gaps(tenant.id, chat, after, limit).await?;
     Ok(ListResponse::of::<Gap, _>(

@@ -2,13 +2,12 @@
 
 use super::Route;
 use crate::error::HttpProblem;
-use crate::request::auth::{ChatRequest, UserRequest};
+use crate::request::auth::ChatRequest;
 use crate::request::body::{NoBody, ParsedBody};
 use crate::request::fields::{Fields, RequestBody};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::ChatNumber;
-use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
-use crate::responses::ListResponse;
+use crate::request::query::NoQuery;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -17,12 +16,9 @@ use model::rates::Rate;
 use model::{Number, UserId, clock};
 use ops::Action;
 use std::sync::Arc;
-use wire::{List, MemberChat};
-
-type MemberChatList = List<MemberChat>;
 
 pub(super) fn routes() -> Vec<Route> {
-    routes!("users": list_chats_of_user, mark_read, report_typing)
+    routes!("users": mark_read, report_typing)
 }
 
 struct ReadPosition {
@@ -41,44 +37,6 @@ impl RequestBody for ReadPosition {
                 .unwrap_or(Number::MAX),
         }
     }
-}
-
-struct ChatsQuery {
-    after: u64,
-    limit: u32,
-}
-
-impl RequestQuery for ChatsQuery {
-    fn read(query: &mut QueryString) -> Self {
-        let about = "Only chats with numbers above this one.";
-        Self {
-            after: query.after(about).unwrap_or(0),
-            limit: query.limit(),
-        }
-    }
-}
-
-/// List the chats of a user, with the last message and the number of unread ones.
-#[utoipa::path(
-    get,
-    path = "/applications/{token}/users/{user}/chats",
-    responses((status = 200, description = "A page, by number, ascending.", body = MemberChatList)),
-)]
-async fn list_chats_of_user(
-    State(api): State<Arc<ApiState>>,
-    UserRequest(tenant, user): UserRequest,
-    ParsedQuery(ChatsQuery { after, limit }): ParsedQuery<ChatsQuery>,
-) -> Result<ListResponse, HttpProblem> {
-    let page = api
-        .ops
-        .chats_of_member(tenant.id, &user, after, limit)
-        .await?;
-    Ok(ListResponse::of::<MemberChat, _>(
-        &tenant.uri,
-        limit,
-        page.data,
-        page.next,
-    ))
 }
 
 /// Record how far the user has read a chat.

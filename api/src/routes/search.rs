@@ -2,7 +2,7 @@
 
 use super::Route;
 use crate::error::HttpProblem;
-use crate::request::auth::{ChatRequest, TenantRequest};
+use crate::request::auth::{CallerRequest, ChatRequest, TenantRequest};
 use crate::request::path::ChatNumber;
 use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::ListResponse;
@@ -42,7 +42,7 @@ async fn search_chat(
 
 /// Search an application.
 ///
-/// Like a chat search, but in all chats.
+/// Like a chat search, but in all chats. With the token of a user: in all chats of that user.
 #[utoipa::path(
     get,
     path = "/applications/{token}/messages/search",
@@ -50,7 +50,7 @@ async fn search_chat(
 )]
 async fn search_application(
     State(api): State<Arc<ApiState>>,
-    tenant: TenantRequest,
+    CallerRequest(tenant): CallerRequest,
     ParsedQuery(input): ParsedQuery<SearchInput>,
 ) -> Result<ListResponse, HttpProblem> {
     search(&api, &tenant, None, input).await
@@ -64,7 +64,10 @@ pub(super) async fn search(
 ) -> Result<ListResponse, HttpProblem> {
     let (page, per_page) = (u64::from(input.page), u64::from(input.per_page));
     let is_newest = matches!(input.sort, Sort::Newest { .. });
-    let found = api.ops.search(tenant.id, chat, input).await?;
+    let found = api
+        .ops
+        .search(tenant.id, tenant.actor(), chat, input)
+        .await?;
     let authors = found.messages.iter().filter_map(|hit| hit.message.author());
     let profiles = api.ops.profiles_of(tenant.id, authors.collect()).await?;
     let total_pages = found.total.min(MAX_DEPTH).div_ceil(per_page);
@@ -87,22 +90,11 @@ pub(super) async fn search(
     };
     let mut response = ListResponse::new(&result);
     if let Some(next) = &result.next {
-        set_page_link(&mut response, tenant, ("after", next));
+        response.link_next(&tenant.uri, &[("after", next)]);
     } else if !is_newest && page < total_pages && (page + 1) * per_page <= MAX_DEPTH {
-        set_page_link(&mut response, tenant, ("page", &(page + 1).to_string()));
+        response.link_next(&tenant.uri, &[("page", &(page + 1).to_string())]);
     }
     Ok(response)
-}
-
-/// Adds a `Link` to another page of the same search. All other parameters stay as they were sent.
-fn set_page_link(response: &mut ListResponse, tenant: &TenantRequest, page: (&str, &str)) {
-    let sent = QueryString::parse(tenant.uri.query().unwrap_or_default()).into_pairs();
-    let kept = sent
-        .iter()
-        .filter(|(name, _)| name != "page" && name != "after")
-        .map(|(name, value)| (name.as_str(), value.as_str()));
-    let parameters: Vec<(&str, &str)> = kept.chain([page]).collect();
-    response.link_next(&tenant.uri, &parameters);
 }
 
 impl RequestQuery for SearchInput {

@@ -8,6 +8,7 @@
 //! of applications stays within one partition, because no shard detects a deadlock across shards. A
 //! subquery that has to read the same snapshot takes `app_id` from the outer query.
 
+mod activity;
 mod applications;
 mod bind;
 mod change_items;
@@ -21,12 +22,12 @@ mod driver;
 mod fold;
 mod gaps;
 mod global_reader;
+mod inbox;
 mod journal_cursor;
 mod journaled;
 mod keys;
 mod limits;
 mod list;
-mod member_chats;
 mod members;
 #[cfg(feature = "cluster")]
 mod mysql;

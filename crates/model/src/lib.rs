@@ -10,6 +10,7 @@ pub mod endpoint;
 pub mod error;
 mod fixed_fields;
 mod ids;
+mod inbox;
 pub mod journal;
 mod metadata;
 mod network;
@@ -36,11 +37,12 @@ pub use ids::{
     AppId, ChatKey, ContentRevs, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis,
     Number, Rev, Scope, TenantId, Token, Uid, UserId,
 };
+pub use inbox::{ChatOrder, ChatPosition, MemberChat, Unread};
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{
-    Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, MemberChat, Message, Page,
-    Quota, State, Usage, text_bytes,
+    Accepted, Access, Application, Chat, Gap, GapCause, KeyRecord, Message, Page, Quota, State,
+    Usage, text_bytes,
 };
 pub use partitions::Partitions;
 pub use pools::PoolKind;

@@ -106,6 +106,8 @@ pub struct Chat {
     pub external_key: Option<ExternalKey>,
     pub messages_count: u64,
     pub members_count: u64,
+    /// The highest `created_at` of its messages; without any, its own.
+    pub active_at: Millis,
     pub rev: Rev,
     pub field_revs: FieldRevs,
     pub created_at: Millis,
@@ -151,21 +153,6 @@ impl Message {
     pub fn would_be_empty(content: &Content, metadata: Option<&Metadata>) -> bool {
         content.is_blank() && metadata.is_none_or(Metadata::is_empty)
     }
-}
-
-/// A live chat as one of its members sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberChat {
-    pub chat: Chat,
-    pub last_message: Option<Message>,
-    /// The number of the last message that the user has read; 0 if none.
-    pub read_through: u64,
-    /// The live messages of others after that one. `MAX_UNREAD` means as many or more.
-    pub unread: u64,
-}
-
-impl MemberChat {
-    pub const MAX_UNREAD: u64 = 100;
 }
 
 /// A range of numbers that were assigned but will never be stored, and the cause.

@@ -42,6 +42,7 @@ pub struct ChatRow {
 pub struct ChatTotals {
     pub messages_count: u64,
     pub members_count: u64,
+    pub active_at: Millis,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +102,7 @@ impl ChatRow {
             external_key: self.external_key,
             messages_count: totals.messages_count,
             members_count: totals.members_count,
+            active_at: totals.active_at,
             rev: self.rev,
             field_revs,
             created_at: self.created_at,
@@ -259,6 +261,8 @@ pub struct Plan {
     pub new_members: Vec<(ChatKey, Member)>,
     pub new_messages: Vec<MessageRow>,
     pub changed_messages: Vec<MessageRow>,
+    /// What the new rows add to the activity of their chats.
+    pub activity: BTreeMap<ChatKey, Activity>,
     pub ledger: Vec<LedgerEntry>,
     pub preconditions: Vec<Precondition>,
     /// What the log of each application gets, in order.
@@ -271,6 +275,29 @@ pub struct Plan {
     pub aliases: HashMap<MessageKey, Number>,
     /// The id by which the journal knows this transaction. It is written even if nothing else is.
     pub commit: Option<Uid>,
+}
+
+/// The newest of some messages of a chat, or its creation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Activity {
+    /// 0 for the creation.
+    pub last_number: u64,
+    pub active_at: Millis,
+}
+
+impl Activity {
+    /// The creation counts only without messages, so an imported chat is as old as its messages.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        match (self.last_number, other.last_number) {
+            (0, _) => other,
+            (_, 0) => self,
+            _ => Self {
+                last_number: self.last_number.max(other.last_number),
+                active_at: self.active_at.max(other.active_at),
+            },
+        }
+    }
 }
 
 /// A row to index, with its author and size.

@@ -8,7 +8,10 @@ use crate::requests::{ChatEdit, Modification, NewChat, NewObject, Target, edited
 use crate::take_number::NumberRequest;
 use model::command::Origin;
 use model::error::{Error, Result};
-use model::{Accepted, Chat, Gap, IdempotencyKey, IfMatch, Number, Page, Scope, State, TenantId};
+use model::{
+    Accepted, Chat, ChatOrder, ChatPosition, Gap, IdempotencyKey, IfMatch, Number, Page, Scope,
+    State, TenantId,
+};
 use ports::Lookup;
 use std::time::Duration;
 
@@ -57,8 +60,13 @@ impl Ops {
         ))
     }
 
-    pub async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>> {
-        self.ports.store.chats(tenant, after, limit).await
+    pub async fn chats(
+        &self,
+        tenant: TenantId,
+        order: ChatOrder,
+        limit: u32,
+    ) -> Result<Page<Chat, ChatPosition>> {
+        self.ports.store.chats(tenant, order, limit).await
     }
 
     pub async fn chat(&self, tenant: TenantId, number: Number) -> Result<MaybeStored<Chat>> {

@@ -15,6 +15,7 @@ mod cpu;
 mod events;
 pub mod gaps;
 mod idempotency;
+mod inbox;
 pub mod index;
 pub mod journal;
 mod keyed_chats;

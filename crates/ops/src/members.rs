@@ -6,8 +6,7 @@ use crate::rights::{Action, Actor};
 use crate::{Authorship, NewChat, NewMessage, Ops};
 use model::error::{Error, Result};
 use model::{
-    Member, MemberChat, MemberEdit, Membership, Number, Page, Role, Signal, SignalKind, TenantId,
-    User,
+    Member, MemberEdit, Membership, Number, Page, Role, Signal, SignalKind, TenantId, User,
 };
 use ports::retry::retry_conflicts;
 use ports::{MemberLimits, Notification};
@@ -120,18 +119,6 @@ impl Ops {
         let membership = self.ports.store.membership(tenant, chat, user).await?;
         Actor::User(user, membership).check(Action::UseChat)?;
         membership.ok_or(Error::NotFound)
-    }
-
-    /// The live chats of a user with numbers above `after`, ascending.
-    pub async fn chats_of_member(
-        &self,
-        tenant: TenantId,
-        user: &User,
-        after: u64,
-        limit: u32,
-    ) -> Result<Page<MemberChat>> {
-        let store = &self.ports.store;
-        store.chats_of_member(tenant, user, after, limit).await
     }
 
     /// Records that a member has read a chat up to the message `through`.

@@ -2,7 +2,7 @@
 //! from the store, so a message that is no longer visible there is never returned, even if the
 //! index lags behind.
 
-use crate::{MaybeStored, Ops};
+use crate::{Actor, MaybeStored, Ops};
 use model::error::Result;
 use model::search::{Query, author_forms, highlight};
 use model::{Chat, ChatKey, Message, MessageKey, Millis, Number, Page, TenantId, Token};
@@ -45,10 +45,11 @@ pub struct FoundMessage {
 }
 
 impl Ops {
-    /// Searches one chat, or the whole application when `chat` is `None`.
+    /// Searches one chat, or without `chat` all that the caller may read.
     pub async fn search(
         &self,
         tenant: TenantId,
+        actor: Actor<'_>,
         chat: Option<Number>,
         input: SearchInput,
     ) -> Result<SearchPage> {
@@ -69,9 +70,24 @@ impl Ops {
         let Some(query) = Query::parse(&query) else {
             return Ok(SearchPage::default());
         };
+        let mut among = Vec::new();
+        if let (Some(user), None) = (actor.user(), chat) {
+            let memberships = self
+                .ports
+                .store
+                .memberships(tenant, user)
+                .await?
+                .into_iter();
+            among
+                .extend(memberships.filter_map(|(chat, it)| (!it.is_chat_deleted).then_some(chat)));
+            if among.is_empty() {
+                return Ok(SearchPage::default());
+            }
+        }
         let request = SearchRequest {
             tenant,
             chat,
+            among,
             query,
             authors: author.as_deref().map_or_else(Vec::new, author_forms),
             since,

@@ -11,6 +11,7 @@ mod applications;
 mod bundles;
 mod changes;
 pub mod health;
+mod inbox;
 mod journal;
 mod limiting;
 mod members;
@@ -32,6 +33,7 @@ pub use applications::{
 };
 pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, ChangedObjects, Notification};
+pub use inbox::{Inboxes, MAX_UNREAD_CHATS};
 pub use journal::{
     Commits, Cursor, CursorMove, CursorStep, Journal, JournalPorts, JournalReader, JournalStart,
     JournalStatus, KEEP_COMMITS_MS, Lease,

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{Member, MemberChat, MemberEdit, Membership, Number, Page, Role, TenantId, User};
+use model::{Member, MemberEdit, Membership, Number, Page, Role, TenantId, User};
 use std::collections::HashMap;
 
 #[async_trait]
@@ -68,15 +68,6 @@ pub trait Members: Send + Sync {
         user: &User,
         through: Number,
     ) -> Result<Option<Number>>;
-    /// The live chats of a user with numbers above `after`, ascending. All counts are from one
-    /// snapshot.
-    async fn chats_of_member(
-        &self,
-        tenant: TenantId,
-        user: &User,
-        after: u64,
-        limit: u32,
-    ) -> Result<Page<MemberChat>>;
 }
 
 /// How long the members of a deleted chat are kept, so that they still get its events: a day longer

@@ -4,8 +4,8 @@ use crate::search::{Digest, IndexWrite};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    Chat, ChatKey, ExternalKey, Fingerprint, Gap, GapCause, Message, MessageKey, Number, Page, Rev,
-    TenantId, Token, Uid,
+    Chat, ChatKey, ChatOrder, ChatPosition, ExternalKey, Fingerprint, Gap, GapCause, Message,
+    MessageKey, Number, Page, Rev, TenantId, Token, Uid,
 };
 
 /// Reads data of one tenant. Each call reads one snapshot, in which all counts are exact. A message
@@ -20,8 +20,13 @@ pub trait Reader: Send + Sync {
         tenant: TenantId,
         key: &ExternalKey,
     ) -> Result<Option<Number>>;
-    /// Live chats with numbers above `after`, ascending.
-    async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>>;
+    /// A page of the live chats.
+    async fn chats(
+        &self,
+        tenant: TenantId,
+        order: ChatOrder,
+        limit: u32,
+    ) -> Result<Page<Chat, ChatPosition>>;
     /// If `number` is an alias, returns the message that it resolves to.
     async fn message(
         &self,

@@ -127,6 +127,8 @@ pub struct SearchRequest {
     pub tenant: TenantId,
     /// The chat to search; `None` searches the whole application.
     pub chat: Option<Number>,
+    /// Only messages of these chats: at most 65,536, the limit of Elasticsearch. Empty: of any.
+    pub among: Vec<Number>,
     pub query: Query,
     /// One of these, from `model::search::author_forms`. Empty: messages by anyone.
     pub authors: Vec<String>,

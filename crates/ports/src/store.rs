@@ -1,6 +1,5 @@
 //! The database as one port.
 
-use crate::ProfileStore;
 use crate::applications::Applications;
 use crate::changes::ChangeLog;
 use crate::members::Members;
@@ -8,6 +7,7 @@ use crate::reading::{GlobalReader, Reader};
 use crate::upkeep::Upkeep;
 use crate::webhooks::Webhooks;
 use crate::writing::Sequences;
+use crate::{Inboxes, ProfileStore};
 
 /// The traits that one database implements together. A function that needs only one of them takes
 /// that one; a `&dyn Store` coerces to it.
@@ -18,6 +18,7 @@ pub trait Store:
     Applications
     + Members
     + ProfileStore
+    + Inboxes
     + Reader
     + GlobalReader
     + Sequences

@@ -21,6 +21,10 @@ pub struct Chat {
     pub messages_count: u64,
     #[serde(default)]
     pub members_count: u64,
+    /// The highest `created_at` of its messages; without any, its own.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(format = DateTime))]
+    pub active_at: String,
     pub rev: u64,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
     pub created_at: String,
@@ -39,6 +43,7 @@ impl From<model::Chat> for Chat {
             hide_members,
             messages_count,
             members_count,
+            active_at,
             rev,
             created_at,
             updated_at,
@@ -53,6 +58,7 @@ impl From<model::Chat> for Chat {
             hide_members,
             messages_count,
             members_count,
+            active_at: active_at.to_rfc3339(),
             rev: rev.get(),
             created_at: created_at.to_rfc3339(),
             updated_at: updated_at.to_rfc3339(),

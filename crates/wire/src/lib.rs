@@ -13,6 +13,7 @@ mod application;
 mod chat;
 mod event;
 mod gap;
+mod inbox;
 mod json;
 mod key;
 mod list;
@@ -37,12 +38,12 @@ pub use application::{
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat};
 pub use event::{Event, EventPage, event_data, event_name, signal_event};
 pub use gap::{Gap, GapCause};
+pub use inbox::{Inbox, MemberChat, MemberChatWithUsers, Unread};
 pub use json::Json;
 pub use key::{Access, Key, NewKey};
-pub use list::List;
+pub use list::{Cursor, List};
 pub use member::{
-    ChangedMember, ChatMember, Member, MemberChat, MemberEdit, NewUserToken, ReadPosition, Role,
-    UserToken,
+    ChangedMember, ChatMember, Member, MemberEdit, NewUserToken, ReadPosition, Role, UserToken,
 };
 pub use message::{
     AdminMessage, DeletedMessage, Message, MessageEdit, MessageList, MessageStatus,

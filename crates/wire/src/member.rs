@@ -1,7 +1,5 @@
-//! The users of an application: their tokens, their chats, and how far they have read.
+//! The users of an application: their tokens, their roles, and how far they have read.
 
-use crate::chat::Chat;
-use crate::message::Message;
 use crate::{Json, OpenEnum, Profile, Users};
 use serde::{Deserialize, Serialize};
 use strum::AsRefStr;
@@ -92,37 +90,6 @@ pub struct ChangedMember {
     /// Null for other users.
     pub muted: Option<bool>,
     pub users: Users,
-}
-
-/// A chat as one of its members sees it.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct MemberChat {
-    #[serde(flatten)]
-    pub chat: Chat,
-    pub last_message: Option<Message>,
-    /// The number of the last message that the user has read; 0 if none.
-    pub read_through: u64,
-    /// The messages of others after that one; 100 means 100 or more.
-    #[cfg_attr(feature = "schema", schema(maximum = 100))]
-    pub unread: u64,
-}
-
-impl From<model::MemberChat> for MemberChat {
-    fn from(member_chat: model::MemberChat) -> Self {
-        let model::MemberChat {
-            chat,
-            last_message,
-            read_through,
-            unread,
-        } = member_chat;
-        Self {
-            chat: chat.into(),
-            last_message: last_message.map(Message::from),
-            read_through,
-            unread,
-        }
-    }
 }
 
 #[derive(Debug, Serialize)]

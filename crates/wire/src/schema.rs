@@ -1,11 +1,14 @@
 //! The schemas that utoipa cannot derive: numbers of chats and messages, and lists.
 
+use crate::Cursor;
 use crate::list::List;
 use model::Number;
 use std::borrow::Cow;
 use utoipa::openapi::schema::{SchemaType, Type};
 use utoipa::openapi::{Array, KnownFormat, ObjectBuilder, Ref, RefOr, Schema, SchemaFormat};
 use utoipa::{PartialSchema, ToSchema};
+
+const NEXT: &str = "`after` of the next page; null on the last page.";
 
 pub(crate) fn number() -> ObjectBuilder {
     ObjectBuilder::new()
@@ -17,6 +20,13 @@ pub(crate) fn number() -> ObjectBuilder {
 
 pub(crate) fn maybe_number() -> ObjectBuilder {
     number().schema_type(or_null(Type::Integer))
+}
+
+pub(crate) fn cursor() -> ObjectBuilder {
+    let types = SchemaType::from_iter([Type::Integer, Type::String, Type::Null]);
+    ObjectBuilder::new()
+        .schema_type(types)
+        .description(Some(NEXT))
 }
 
 /// The API describes `Event` by hand, with a schema for each name.
@@ -55,8 +65,14 @@ impl<T: ToSchema> PartialSchema for List<T, String> {
     }
 }
 
+impl<T: ToSchema> PartialSchema for List<T, Cursor> {
+    fn schema() -> RefOr<Schema> {
+        list::<T>(cursor())
+    }
+}
+
 fn list<T: ToSchema>(next: ObjectBuilder) -> RefOr<Schema> {
-    let next = next.description(Some("`after` of the next page; null on the last page."));
+    let next = next.description(Some(NEXT));
     ObjectBuilder::new()
         .property("data", Array::new(Ref::from_schema_name(T::name())))
         .property("next", next)

@@ -161,6 +161,7 @@ impl Writes {
     pub(super) fn of(plan: &Plan) -> Self {
         let Plan {
             new_members: _,
+            activity: _,
             new_chats,
             changed_chats,
             new_messages,

@@ -16,7 +16,7 @@ use model::{
 };
 use ops::persist::{self, CommandResult};
 use ports::{
-    ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Lookup, Members,
+    ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Inboxes, Lookup, Members,
     NewApplication, ProfileStore, Reader, Sequences, Upkeep, Webhooks, Writer,
 };
 use std::collections::BTreeMap;
@@ -39,6 +39,7 @@ pub(crate) struct Store {
     pub(crate) applications: Arc<dyn Applications>,
     pub(crate) records: Arc<dyn ApplicationRecords>,
     pub(crate) members: Arc<dyn Members>,
+    pub(crate) inboxes: Arc<dyn Inboxes>,
     pub(crate) profiles: Arc<dyn ProfileStore>,
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) global_reader: Arc<dyn GlobalReader>,
@@ -62,6 +63,7 @@ impl Store {
             applications: store.clone(),
             records: store.clone(),
             members: store.clone(),
+            inboxes: store.clone(),
             profiles: store.clone(),
             reader: store.clone(),
             global_reader: store.clone(),

@@ -5,8 +5,8 @@ use futures::future::join_all;
 use model::command::Command;
 use model::error::Error;
 use model::{
-    Author, Change, ChangeKind, ChangedMember, EventId, Image, Member, MemberChat, MemberEdit,
-    Name, Number, Page, Profile, ProfileEdit, Role, Subject, Usage, User, clock,
+    Author, Change, ChangeKind, ChangedMember, ChatOrder, EventId, Image, Member, MemberChat,
+    MemberEdit, Name, Number, Page, Profile, ProfileEdit, Role, Subject, Usage, User, clock,
 };
 use ports::retry::retry as retry_temporary;
 use ports::{KEEP_MEMBERS_MS, MemberLimits};
@@ -346,12 +346,16 @@ pub(crate) async fn nobody_joins_a_deleted_application(store: Store) {
 
 /// The chats of a user from one page.
 async fn chats(tenant: &Tenant, name: &str, after: u64, limit: u32) -> Page<MemberChat> {
-    let (members, user) = (&tenant.store.members, user(name));
-    let chats = members.chats_of_member(tenant.id, &user, after, limit);
-    chats.await.expect("chats_of_member")
+    let (inboxes, user) = (&tenant.store.inboxes, user(name));
+    let page = inboxes.inbox(tenant.id, &user, ChatOrder::Number { after }, false, limit);
+    let Page { data, next } = page.await.expect("inbox");
+    Page {
+        data,
+        next: next.map(|last| last.number),
+    }
 }
 
-async fn mark_read(tenant: &Tenant, chat: u64, name: &str, through: u64) -> Option<u64> {
+pub(super) async fn mark_read(tenant: &Tenant, chat: u64, name: &str, through: u64) -> Option<u64> {
     let (members, user) = (&tenant.store.members, user(name));
     let (chat, through) = (number(chat), number(through));
     let raise = || members.raise_read_through(tenant.id, chat, &user, through);

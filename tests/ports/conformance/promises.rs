@@ -23,6 +23,11 @@ macro_rules! promises_of_the_store {
             a_tenant_cannot_revoke_the_key_of_another,
             only_the_keys_that_ended_last_are_kept,
         );
+        $each!(inbox:
+            chats_are_ordered_by_their_newest_message_or_else_their_creation,
+            the_badge_leaves_out_muted_chats_and_own_messages_and_stops_at_100,
+            an_entry_of_an_inbox_has_the_first_other_members,
+        );
         $each!(keyed_chats:
             a_key_is_bound_to_one_number_until_its_chat_is_deleted,
             a_replayed_chat_gets_its_key_unless_that_is_taken,

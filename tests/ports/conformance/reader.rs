@@ -12,7 +12,7 @@ use super::fixture::{
 };
 use futures::future::join_all;
 use model::command::Command;
-use model::{Fingerprint, Gap, GapCause, Message, MessageKey, Scope};
+use model::{ChatOrder, Fingerprint, Gap, GapCause, Message, MessageKey, Scope};
 use ports::{Explanation, Lookup, MessagePage, StoredRequest, Window};
 
 async fn page(tenant: &Tenant, chat: u64, window: Window, limit: u32) -> MessagePage {
@@ -95,7 +95,11 @@ pub(crate) async fn a_message_is_hidden_once_it_its_chat_or_its_application_is_d
     expect_deleted(&tenant, 3).await;
     let seen = store.reader.messages_by_key(tenant.id, &keys).await;
     assert_eq!(seen.expect("messages_by_key"), []);
-    let chats = store.reader.chats(tenant.id, 0, 10).await.expect("chats");
+    let chats = store
+        .reader
+        .chats(tenant.id, ChatOrder::Number { after: 0 }, 10)
+        .await
+        .expect("chats");
     assert_eq!(chats.data, []);
 }
 
@@ -132,7 +136,11 @@ pub(crate) async fn a_tenant_cannot_read_the_rows_of_another(store: Store) {
     }
     let chat = reader.chat(other.id, number(2)).await.expect("chat");
     assert_eq!(chat, Lookup::Absent);
-    let chats = reader.chats(other.id, 0, 10).await.expect("chats").data;
+    let chats = reader
+        .chats(other.id, ChatOrder::Number { after: 0 }, 10)
+        .await
+        .expect("chats")
+        .data;
     assert_eq!(chats.len(), 1);
     assert_eq!(chats[0].messages_count, 0);
     assert_eq!(page(&other, 1, Window::After(0), 10).await.data, []);
@@ -194,7 +202,7 @@ pub(crate) async fn chats_are_listed_ascending_page_by_page(store: Store) {
     loop {
         let page = store
             .reader
-            .chats(tenant.id, after, 2)
+            .chats(tenant.id, ChatOrder::Number { after }, 2)
             .await
             .expect("chats");
         assert!(page.data.len() <= 2);
@@ -204,7 +212,7 @@ pub(crate) async fn chats_are_listed_ascending_page_by_page(store: Store) {
                 .map(|chat| (chat.number.get(), chat.messages_count)),
         );
         match page.next {
-            Some(next) => after = next.get(),
+            Some(next) => after = next.number.get(),
             None => break,
         }
     }

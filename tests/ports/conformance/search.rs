@@ -88,6 +88,7 @@ impl Tenant {
         SearchRequest {
             tenant,
             chat: None,
+            among: Vec::new(),
             query,
             authors: Vec::new(),
             since: None,

@@ -120,6 +120,7 @@ pub(crate) async fn a_chat_reads_back_as_it_was_written(store: Store) {
         external_key: None,
         messages_count: 0,
         members_count: 0,
+        active_at: NOW,
         rev: Rev::CREATED,
         field_revs: FieldRevs::default(),
         created_at: NOW,

@@ -5,7 +5,9 @@ use crate::system::TIMEOUT;
 use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use model::command::Origin;
 use model::error::{Error, Result};
-use model::{Accepted, Content, FixedFields, IdempotencyKey, Message, Name, Number, TenantId};
+use model::{
+    Accepted, Access, Content, FixedFields, IdempotencyKey, Message, Name, Number, TenantId,
+};
 use ops::{
     ChangeOptions, ChatEdit, Credential, MaybeStored, NewChat, NewMessage, Ops, SearchInput, counts,
 };
@@ -205,7 +207,12 @@ impl Chat {
         };
         let page = self
             .ops
-            .search(self.tenant, Some(self.number), input)
+            .search(
+                self.tenant,
+                ops::Actor::Application(Access::Read),
+                Some(self.number),
+                input,
+            )
             .await?;
         let numbers = page.messages.iter().map(|found| found.message.number.get());
         Ok(numbers.collect())

@@ -70,6 +70,13 @@ fn query(request: &SearchRequest) -> Value {
         .map(|exclusion| exclusion_query(&words, exclusion))
         .collect();
     let mut filter = vec![scope_filter(request)];
+    if !request.among.is_empty() {
+        let chats = request
+            .among
+            .iter()
+            .map(|number| chat_term(app.chat(*number)));
+        filter.push(json!({ "terms": { CHAT: Vec::from_iter(chats) } }));
+    }
     if !request.authors.is_empty() {
         filter.push(json!({ "terms": { AUTHOR: request.authors } }));
     }

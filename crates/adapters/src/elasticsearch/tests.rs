@@ -24,6 +24,7 @@ fn request(chat: ChatKey) -> SearchRequest {
     SearchRequest {
         tenant: model::testing::tenant(chat.app),
         chat: None,
+        among: Vec::new(),
         query: Query::parse("x").unwrap(),
         authors: Vec::new(),
         since: None,

@@ -7,7 +7,6 @@ use super::dialect::Dialect;
 use super::driver::Row;
 use super::fold::add_to_counts_sql;
 use super::list::{ListQuery, page};
-use super::member_chats::chats_of_member;
 use super::read_positions::ReadPosition;
 use super::statement::{insert, insert_chunks, placeholders, select_chunks};
 use super::tx::Session;
@@ -17,8 +16,8 @@ use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::rows::{CountKey, LedgerEntry};
 use model::{
-    AppId, Change, ChangeKind, ChangedMember, ChatKey, InvalidValue, Member, MemberChat,
-    MemberEdit, Membership, Number, Page, State, Subject, TenantId, User,
+    AppId, Change, ChangeKind, ChangedMember, ChatKey, InvalidValue, Member, MemberEdit,
+    Membership, Number, Page, State, Subject, TenantId, User,
 };
 use ports::{MemberCheck, MemberLimits, Members};
 use std::collections::HashMap;
@@ -168,19 +167,6 @@ impl Members for SqlStore {
         let has_risen = self.read_positions.submit(position, 0).await;
         let panicked = || Err(Error::internal("storing read positions panicked"));
         Ok(has_risen.unwrap_or_else(panicked)?.then_some(through))
-    }
-
-    async fn chats_of_member(
-        &self,
-        tenant: TenantId,
-        user: &User,
-        after: u64,
-        limit: u32,
-    ) -> Result<Page<MemberChat>> {
-        let mut tx = self.begin_read().await?;
-        let chats = chats_of_member(&mut tx, tenant, user, after, limit).await;
-        tx.rollback().await;
-        chats
     }
 }
 

@@ -9,7 +9,7 @@ use super::driver::Row;
 use super::keys::CHAT_KEY;
 use super::reader::exact_sum;
 use super::statement::{any_of, insert, insert_chunks, select_chunks};
-use super::{SqlStore, Tx, cleanups};
+use super::{SqlStore, Tx, activity, cleanups};
 use model::error::Result;
 use model::{ChatKey, MessageKey, clock};
 use ports::{PurgeBatch, PurgeStep};
@@ -23,6 +23,7 @@ const CURSOR: &str = "app_id = ? AND chat_number = ? AND mark = ?";
 
 /// Starts the purge of these deleted chats at their first message.
 pub(super) async fn start(tx: &mut Tx, chats: &BTreeSet<ChatKey>) -> Result<()> {
+    activity::remove(tx, chats).await?;
     let with_mark = |chat: &ChatKey| (*chat, 0_i64, u32::from_be_bytes(clock::random_bytes()));
     let rows: Vec<_> = chats.iter().map(with_mark).collect();
     for chunk in insert_chunks(&rows, |_| 32) {

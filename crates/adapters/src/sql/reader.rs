@@ -4,18 +4,19 @@
 use super::decode::{
     ColumnReader, KIND_MEMBERS, KIND_MESSAGES, LIVE, damaged, prefixed, stored_request,
 };
+use super::dialect::Dialect;
 use super::keys::{EXTERNAL_KEY, MESSAGE_KEY, PRECONDITION_KEY, SCOPE_KEY};
 use super::list::{ListQuery, page, skip_damaged};
 use super::pool::Connections;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::statement::{any_of, by_uids, select_chunks};
 use super::window::page_of_messages;
-use super::{Backend, SqlStore};
+use super::{Backend, SqlStore, activity};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::{
-    AppId, Chat, ChatKey, ExternalKey, Gap, Message, MessageKey, Number, Page, Rev, Scope, State,
-    TenantId, Uid,
+    AppId, Chat, ChatKey, ChatOrder, ChatPosition, ExternalKey, Gap, Message, MessageKey, Number,
+    Page, Rev, Scope, State, TenantId, Uid,
 };
 use ports::{Lookup, MessagePage, Reader, StoredRequest, Window};
 use std::collections::HashMap;
@@ -41,7 +42,8 @@ pub(super) fn exact_sum(column: &str, kind: i64, app: &str, chat: &str) -> Strin
 pub(super) fn chat_columns() -> String {
     format!(
         "{}, {}, COALESCE((SELECT n FROM counts WHERE kind = {KIND_MEMBERS} AND app_id = c.app_id \
-         AND chat_number = c.number), 0)",
+         AND chat_number = c.number), 0), COALESCE((SELECT active_at FROM activity \
+         WHERE app_id = c.app_id AND chat_number = c.number), c.created_at)",
         prefixed("c", &CHAT_COLUMNS),
         count_expression(KIND_MESSAGES, "c.app_id", "c.number")
     )
@@ -78,23 +80,38 @@ impl Reader for SqlStore {
         row.map(|row| ColumnReader::over(&row).number()).transpose()
     }
 
-    async fn chats(&self, tenant: TenantId, after: u64, limit: u32) -> Result<Page<Chat>> {
+    async fn chats(
+        &self,
+        tenant: TenantId,
+        order: ChatOrder,
+        limit: u32,
+    ) -> Result<Page<Chat, ChatPosition>> {
+        let Dialect {
+            by_key,
+            by_index,
+            join_in_order: join,
+            ..
+        } = *self.backend.dialect;
         let list = ListQuery {
-            keys: "c.app_id, c.number",
-            columns: &chat_columns(),
-            key: |row| row.chat_key(),
-            row: |row| row.live_chat(),
+            keys: activity::POSITION,
+            columns: &format!("{}, {}", activity::POSITION, chat_columns()),
+            key: activity::position,
+            row: |row| activity::position(row).and_then(|_| row.live_chat()),
         };
+        let index = match order {
+            ChatOrder::Number { .. } => by_key.to_owned(),
+            ChatOrder::Activity { .. } => by_index("activity_by_time"),
+        };
+        let (in_page, after) = activity::page_of(order);
         let from = format!(
-            "FROM chats c JOIN applications a ON a.app_id = c.app_id AND a.state = {LIVE} \
-             WHERE c.app_id = ? AND c.number > ? AND c.state = {LIVE} AND c.uid IS NOT NULL \
-             ORDER BY c.number LIMIT ?"
+            "FROM activity v{index} {join} chats c ON c.app_id = v.app_id AND c.number = v.chat_number \
+             {join} applications a ON a.app_id = v.app_id AND a.state = {LIVE} \
+             WHERE v.app_id = ? AND c.state = {LIVE} AND c.uid IS NOT NULL AND {in_page} LIMIT ?"
         );
-        let values = (tenant, after, i64::from(limit) + 1);
-        let rows = self.list(&list, &from, values).await?;
-        let rows = rows
-            .into_iter()
-            .map(|(key, chat)| (key.number, chat.flatten()));
+        let rows = self
+            .list(&list, &from, (tenant, after, i64::from(limit) + 1))
+            .await?;
+        let rows = rows.into_iter().map(|(key, chat)| (key, chat.flatten()));
         Ok(page(rows.collect(), limit))
     }
 

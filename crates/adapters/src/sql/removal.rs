@@ -12,11 +12,12 @@ use model::{AppId, Millis};
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 18] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 19] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
     ("messages", "app_id, chat_number, number"),
+    ("activity", "app_id, chat_number"),
     ("members", "app_id, user, chat_number"),
     ("profiles", "app_id, user"),
     ("preconditions", "app_id, chat_number, rev"),

@@ -182,6 +182,7 @@ impl ColumnReader<'_> {
         Ok(ChatTotals {
             messages_count: self.count()?,
             members_count: self.count()?,
+            active_at: self.millis()?,
         })
     }
 

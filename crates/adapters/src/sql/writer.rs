@@ -14,7 +14,7 @@ use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
 use super::watermarks::explained;
-use super::{SqlStore, Tx, purge_cursors};
+use super::{SqlStore, Tx, activity, purge_cursors};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{
@@ -204,6 +204,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         new_members,
         new_messages,
         changed_messages,
+        activity,
         ledger,
         preconditions,
         changes,
@@ -242,6 +243,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         tx.run(sql, chunk).await?;
     }
     write_ledger(tx, ledger).await?;
+    activity::add(tx, activity).await?;
     let chats = new_chats.iter().chain(changed_chats);
     let deleted = chats.filter(|row| row.state == State::Deleted);
     purge_cursors::start(tx, &deleted.map(|row| row.key).collect()).await?;

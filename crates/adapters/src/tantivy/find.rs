@@ -167,6 +167,13 @@ fn query(
             exclusion_query(&words, exclusion, cancelled),
         ));
     }
+    if !request.among.is_empty() {
+        let chats = request
+            .among
+            .iter()
+            .map(|number| fields.chat(app.chat(*number)));
+        clauses.push((Occur::Must, unscored(TermSetQuery::new(chats))));
+    }
     if !request.authors.is_empty() {
         let authors = request.authors.iter().map(|author| fields.author(author));
         clauses.push((Occur::Must, unscored(TermSetQuery::new(authors))));
@@ -346,6 +353,7 @@ pub(super) mod tests {
         SearchRequest {
             tenant: model::testing::tenant(AppId::from_stored(app)),
             chat: chat.and_then(Number::new),
+            among: Vec::new(),
             query: search::Query::parse(query).unwrap(),
             authors: Vec::new(),
             since: None,

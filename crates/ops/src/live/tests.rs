@@ -10,8 +10,8 @@ use futures::future::join_all;
 use model::error::{Error, Result};
 use model::{
     AppId, Change, ChangeKind, ChangedObject, Content, ContentRevs, DeletedObject, EventId,
-    FieldRevs, FixedFields, LoggedChange, Member, MemberChat, MemberEdit, Membership, Message,
-    Millis, Number, Page, Profiles, Rev, Signal, SignalKind, Subject, TenantId, Uid, User,
+    FieldRevs, FixedFields, LoggedChange, Member, MemberEdit, Membership, Message, Millis, Number,
+    Page, Profiles, Rev, Signal, SignalKind, Subject, TenantId, Uid, User,
 };
 use ports::{
     ChangeLog, ChangeNotifier, ChangedObjects, MemberCheck, MemberLimits, Members, Notification,
@@ -454,16 +454,6 @@ impl Members for OneUser {
         _: &User,
         _: Number,
     ) -> Result<Option<Number>> {
-        unreachable!("readers do not call this")
-    }
-
-    async fn chats_of_member(
-        &self,
-        _: TenantId,
-        _: &User,
-        _: u64,
-        _: u32,
-    ) -> Result<Page<MemberChat>> {
         unreachable!("readers do not call this")
     }
 }

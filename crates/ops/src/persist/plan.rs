@@ -6,8 +6,8 @@ use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
 };
 use model::rows::{
-    ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry, MessageRow, Plan,
-    Precondition, RowToIndex,
+    Activity, ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry,
+    MessageRow, Plan, Precondition, RowToIndex,
 };
 use model::{
     AppId, ChatKey, Content, ContentRevs, ExternalKey, Member, Message, MessageKey, Metadata,
@@ -441,6 +441,9 @@ impl<'a> WorkingCopy<'a> {
             let old = before.chats.get(&key);
             *changes.entry(CountKey::ChatsOf(key.app)).or_default() +=
                 row.count() - old.map(ChatRow::count).unwrap_or_default();
+            if row.is_live() && old.is_none_or(|old| old.uid.is_none()) {
+                add_activity(&mut plan, key, 0, row.created_at);
+            }
             match old {
                 None => plan.new_chats.push(row),
                 Some(old) if *old != row => plan.changed_chats.push(row),
@@ -464,6 +467,9 @@ impl<'a> WorkingCopy<'a> {
             let old = before.messages.get(&key);
             *changes.entry(CountKey::MessagesOf(key.chat)).or_default() +=
                 row.count() - old.map(MessageRow::count).unwrap_or_default();
+            if row.uid.is_some() && old.is_none_or(|old| old.uid.is_none()) {
+                add_activity(&mut plan, key.chat, key.number.get(), row.created_at);
+            }
             match old {
                 None => plan.new_messages.push(row),
                 Some(old) if *old != row => plan.changed_messages.push(row),
@@ -478,6 +484,15 @@ impl<'a> WorkingCopy<'a> {
         plan.changes = changes_to_log(before, &plan);
         plan
     }
+}
+
+fn add_activity(plan: &mut Plan, chat: ChatKey, last_number: u64, active_at: Millis) {
+    let new = Activity {
+        last_number,
+        active_at,
+    };
+    let activity = plan.activity.entry(chat).or_insert(new);
+    *activity = activity.merged(new);
 }
 
 /// Sets a field only if `rev` is higher than the field's own revision. A deleted row keeps only the

@@ -41,6 +41,15 @@ pub(crate) async fn a_search_in_a_chat_finds_only_its_messages(search: Arc<dyn S
     tenant
         .expect("word", &[(1, 1), (2, 1), (2, 2), (22, 1)])
         .await;
+    let among = SearchRequest {
+        among: [1, 3, 22].map(number_of).into(),
+        ..tenant.request("word")
+    };
+    let hits = tenant.search(&among).await.hits;
+    assert_eq!(
+        Vec::from_iter(hits.iter().map(|hit| hit.key.chat.number.get())),
+        [1, 22]
+    );
     let within = |chat| SearchRequest {
         chat: Some(number_of(chat)),
         ..tenant.request("word")

@@ -1,0 +1,31 @@
+//! The chats of a user, with what is unread in them.
+
+use async_trait::async_trait;
+use model::error::Result;
+use model::{ChatOrder, ChatPosition, MemberChat, Number, Page, TenantId, Unread, User};
+
+/// Among how many of the most active chats of a user the unread ones are looked for.
+pub const MAX_UNREAD_CHATS: u32 = 1_000;
+
+/// Each call reads one snapshot.
+#[async_trait]
+pub trait Inboxes: Send + Sync {
+    /// A page of the live chats of a user. With `only_unread`, of those with unread messages.
+    async fn inbox(
+        &self,
+        tenant: TenantId,
+        user: &User,
+        order: ChatOrder,
+        only_unread: bool,
+        limit: u32,
+    ) -> Result<Page<MemberChat, ChatPosition>>;
+    /// `None` unless the chat is live and the user is a member.
+    async fn inbox_entry(
+        &self,
+        tenant: TenantId,
+        user: &User,
+        chat: Number,
+    ) -> Result<Option<MemberChat>>;
+    /// Without muted chats.
+    async fn unread(&self, tenant: TenantId, user: &User) -> Result<Unread>;
+}
