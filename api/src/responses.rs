@@ -40,11 +40,11 @@ pub(crate) fn result_or_accepted(
     }
 }
 
-/// The response to the delete of the object at `location`.
-pub(crate) fn deleted(location: &str, deletion: Change<()>) -> Response {
-    match deletion.result {
+/// The response to a change without a result, such as the delete of the object at `location`.
+pub(crate) fn done_or_accepted(location: &str, change: Change<()>) -> Response {
+    match change.result {
         Some(()) => StatusCode::NO_CONTENT.into_response(),
-        None => accepted(StatusCode::ACCEPTED, location, deletion.accepted),
+        None => accepted(StatusCode::ACCEPTED, location, change.accepted),
     }
 }
 

@@ -17,6 +17,7 @@ mod inbox;
 mod members;
 mod messages;
 mod profiles;
+mod reactions;
 mod reads;
 mod search;
 mod webhooks;
@@ -72,6 +73,7 @@ pub(crate) fn all() -> Vec<Route> {
         applications::routes(),
         chats::routes(),
         messages::routes(),
+        reactions::routes(),
         search::routes(),
         members::routes(),
         profiles::routes(),

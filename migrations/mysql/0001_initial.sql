@@ -105,6 +105,40 @@ CREATE TABLE IF NOT EXISTS activity (
     KEY activity_by_time (app_id, active_at, chat_number)
 ) ENGINE = InnoDB;
 
+-- The live messages that reply to another one. An index on messages would cost every message.
+CREATE TABLE IF NOT EXISTS replies (
+    app_id BIGINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    reply_to BIGINT NOT NULL,
+    number BIGINT NOT NULL,
+    PRIMARY KEY (app_id, chat_number, reply_to, number)
+) ENGINE = InnoDB;
+
+-- The highest rev wins. A removed reaction keeps its row for 30 days, against an older command that arrives late.
+CREATE TABLE IF NOT EXISTS reactions (
+    app_id BIGINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    message_number BIGINT NOT NULL,
+    user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
+    emoji VARCHAR(32) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
+    rev BIGINT NOT NULL,
+    state SMALLINT NOT NULL,
+    removed_at BIGINT,
+    PRIMARY KEY (app_id, chat_number, message_number, user, emoji),
+    KEY reactions_by_emoji (app_id, chat_number, message_number, state, emoji, user),
+    KEY reactions_by_removal (removed_at)
+) ENGINE = InnoDB;
+
+-- How many live reactions a message has with each emoji, and with the emoji '' how many replies.
+CREATE TABLE IF NOT EXISTS message_counts (
+    app_id BIGINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    message_number BIGINT NOT NULL,
+    emoji VARCHAR(32) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */ NOT NULL,
+    n BIGINT NOT NULL,
+    PRIMARY KEY (app_id, chat_number, message_number, emoji)
+) ENGINE = InnoDB;
+
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
 CREATE TABLE IF NOT EXISTS preconditions (
     app_id BIGINT NOT NULL,
@@ -126,19 +160,21 @@ CREATE TABLE IF NOT EXISTS purges (
     PRIMARY KEY (app_id, chat_number)
 ) ENGINE = InnoDB;
 
--- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a chat.
+-- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
+-- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
 CREATE TABLE IF NOT EXISTS cleanups (
     app_id BIGINT NOT NULL,
     kind SMALLINT NOT NULL,
     chat_number BIGINT NOT NULL,
+    message_number BIGINT NOT NULL,
     due_at BIGINT NOT NULL,
-    PRIMARY KEY (app_id, kind, chat_number),
+    PRIMARY KEY (app_id, kind, chat_number, message_number),
     KEY cleanups_by_time (due_at)
 ) ENGINE = InnoDB;
 
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
--- in kind 0 also that of profiles, and in kind 1 that of the members of the chat.
+-- in kind 0 also that of profiles, and in kind 1 that of the members and reactions of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE IF NOT EXISTS counts (

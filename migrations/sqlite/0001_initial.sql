@@ -100,6 +100,40 @@ CREATE TABLE activity (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX activity_by_time ON activity (app_id, active_at, chat_number);
 
+-- The live messages that reply to another one. An index on messages would cost every message.
+CREATE TABLE replies (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    reply_to INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    PRIMARY KEY (app_id, chat_number, reply_to, number)
+) STRICT, WITHOUT ROWID;
+
+-- The highest rev wins. A removed reaction keeps its row for 30 days, against an older command that arrives late.
+CREATE TABLE reactions (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    message_number INTEGER NOT NULL,
+    user TEXT NOT NULL,
+    emoji TEXT NOT NULL,
+    rev INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    removed_at INTEGER,
+    PRIMARY KEY (app_id, chat_number, message_number, user, emoji)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX reactions_by_emoji ON reactions (app_id, chat_number, message_number, state, emoji, user);
+CREATE INDEX reactions_by_removal ON reactions (removed_at);
+
+-- How many live reactions a message has with each emoji, and with the emoji '' how many replies.
+CREATE TABLE message_counts (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    message_number INTEGER NOT NULL,
+    emoji TEXT NOT NULL,
+    n INTEGER NOT NULL,
+    PRIMARY KEY (app_id, chat_number, message_number, emoji)
+) STRICT, WITHOUT ROWID;
+
 -- Whether the condition of the edit or delete with this rev held (1) or not (0) when a worker checked it.
 CREATE TABLE preconditions (
     app_id INTEGER NOT NULL,
@@ -121,19 +155,21 @@ CREATE TABLE purges (
     PRIMARY KEY (app_id, chat_number)
 ) STRICT, WITHOUT ROWID;
 
--- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a chat.
+-- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
+-- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
 CREATE TABLE cleanups (
     app_id INTEGER NOT NULL,
     kind INTEGER NOT NULL,
     chat_number INTEGER NOT NULL,
+    message_number INTEGER NOT NULL,
     due_at INTEGER NOT NULL,
-    PRIMARY KEY (app_id, kind, chat_number)
+    PRIMARY KEY (app_id, kind, chat_number, message_number)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX cleanups_by_time ON cleanups (due_at);
 
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
--- in kind 0 also that of profiles, and in kind 1 that of the members of the chat.
+-- in kind 0 also that of profiles, and in kind 1 that of the members and reactions of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE counts (

@@ -16,6 +16,7 @@ pub(crate) mod members;
 pub(crate) mod numbers;
 mod promises;
 pub(crate) mod queue;
+pub(crate) mod reactions;
 pub(crate) mod reader;
 pub(crate) mod search;
 pub(crate) mod sequences;

@@ -30,6 +30,7 @@ mod messages;
 mod operations;
 mod pools;
 mod profiles;
+mod reactions;
 mod roles;
 mod search;
 mod stored;

@@ -23,6 +23,7 @@ impl Operation {
             .replace("{key_id}", "0123456789abcdef")
             .replace("{webhook_id}", "0123456789abcdef")
             .replace("{user}", "ada")
+            .replace("{emoji}", "%F0%9F%91%8D")
     }
 
     /// Such as `GET /api/v1/chats`.

@@ -66,8 +66,10 @@ const REQUESTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "send; edit and delete own messages",
+        "send and react; edit and delete own messages",
         &[
+            "PUT CHAT/messages/2/reactions/%F0%9F%91%8D?user=ada",
+            "DELETE CHAT/messages/2/reactions/%F0%9F%91%8D?user=ada",
             r#"POST CHAT/messages {"content":"a"}"#,
             r#"PATCH CHAT/messages/1 {"content":"a"}"#,
             "DELETE CHAT/messages/1",

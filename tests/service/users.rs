@@ -56,25 +56,28 @@ fn event(name: &str, text: &str) -> (String, String) {
 }
 
 /// Every route that is open to users needs a reason, because a new one is closed.
-const OPEN_TO_USERS: [&str; 20] = [
+const OPEN_TO_USERS: [&str; 23] = [
     "DELETE /chats/{chat_number}/members/{user}",
-    "GET /chats/{chat_number}/members",
-    "GET /users/{user}",
-    "PUT /chats/{chat_number}/members/{user}",
     "DELETE /chats/{chat_number}/messages/{message_number}",
+    "DELETE /chats/{chat_number}/messages/{message_number}/reactions/{emoji}",
     "GET /chats/{chat_number}",
     "GET /chats/{chat_number}/gaps",
+    "GET /chats/{chat_number}/members",
     "GET /chats/{chat_number}/messages",
     "GET /chats/{chat_number}/messages/search",
     "GET /chats/{chat_number}/messages/{message_number}",
+    "GET /chats/{chat_number}/messages/{message_number}/reactions",
     "GET /chats/{chat_number}/messages/{message_number}/status",
     "GET /events",
     "GET /messages/search",
+    "GET /users/{user}",
     "GET /users/{user}/chats",
     "GET /users/{user}/chats/{chat_number}",
     "GET /users/{user}/unread",
     "PATCH /chats/{chat_number}/messages/{message_number}",
     "POST /chats/{chat_number}/messages",
+    "PUT /chats/{chat_number}/members/{user}",
+    "PUT /chats/{chat_number}/messages/{message_number}/reactions/{emoji}",
     "PUT /chats/{chat_number}/read",
     "PUT /chats/{chat_number}/typing",
 ];

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 type Kind = (&'static str, &'static str, &'static str);
 
 /// The events of the log.
-const CHANGES: [Kind; 9] = [
+const CHANGES: [Kind; 11] = [
     ("chat.created", "Chat", "A new chat, as it is now."),
     ("chat.edited", "Chat", "An edited chat, as it is now."),
     (
@@ -44,6 +44,16 @@ const CHANGES: [Kind; 9] = [
         "A member has another role, or has muted or unmuted a chat. Other users learn only of roles.",
     ),
     ("member.left", "ChatMember", "A user has left a chat."),
+    (
+        "reaction.added",
+        "ChangedReaction",
+        "A user has reacted to a message.",
+    ),
+    (
+        "reaction.removed",
+        "ChangedReaction",
+        "A reaction was removed.",
+    ),
 ];
 /// Only in streams.
 const POSITIONS: [Kind; 2] = [

@@ -1,8 +1,8 @@
 //! Conditional requests (RFC 9110, 13): `ETag`, `If-Match` and `If-None-Match`.
 //!
-//! The tag of a message consists of the revisions of its fields, such as `"7-3"`. The tag of a chat
-//! has a third part for what changes without an edit, such as its number of messages: GET shows it,
-//! so it counts for `If-None-Match`. An edit does not depend on it, so `If-Match` ignores it.
+//! A tag begins with the revisions of the fields, such as `"7-3"`. A third part covers what changes
+//! without an edit, such as reactions or the number of messages: GET shows it, so it counts for
+//! `If-None-Match`. An edit does not depend on it, so `If-Match` ignores it.
 
 use super::prefer::{MAX_WAIT_S, WAIT, WaitPreference};
 use super::refuse_header;
@@ -14,7 +14,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use model::command::Origin;
 use model::error::Error;
-use model::{FieldRevs, Fingerprint, IfMatch, Rev};
+use model::{FieldRevs, Fingerprint, IfMatch, MessageCounts, Rev};
 use ops::{ChangeOptions, MaybeStored};
 use serde::Serialize;
 use std::time::Duration;
@@ -27,7 +27,11 @@ pub(crate) struct EntityTag(String);
 impl From<&model::Message> for EntityTag {
     fn from(message: &model::Message) -> Self {
         let FieldRevs { text, metadata } = message.field_revs;
-        Self(format!("{}-{}", text.get(), metadata.get()))
+        let revs = format!("{}-{}", text.get(), metadata.get());
+        if message.counts == MessageCounts::default() {
+            return Self(revs);
+        }
+        Self(format!("{revs}-{}", digest(&message.counts)))
     }
 }
 
@@ -155,7 +159,7 @@ impl ChangeHeaders {
     }
 }
 
-/// Refuses `If-Match` and `If-None-Match` for a change of an application, which has no `ETag`. If
+/// Refuses `If-Match` and `If-None-Match` for a change of something that has no `ETag`. If
 /// they were ignored, the change could be made although the condition does not hold.
 pub(crate) struct Unconditional;
 
@@ -166,7 +170,7 @@ impl<S: Sync> FromRequestParts<S> for Unconditional {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
         for name in [IF_MATCH, IF_NONE_MATCH] {
-            let problem = "is not supported here, because an application has no ETag";
+            let problem = "is not supported here, because this object has no ETag";
             refuse_header(&parts.headers, name, problem, "leave it out")?;
         }
         Ok(Self)

@@ -5,7 +5,10 @@ use super::idempotency::{describe_key, parse_key};
 use super::prefer::{WAIT, WaitPreference};
 use crate::description::{ANY_SUCCESS, Describe, RouteDescription};
 use crate::error::HttpProblem;
+use crate::request::conditions::Unconditional;
+use crate::request::idempotency::AlreadyIdempotent;
 use axum::extract::FromRequestParts;
+use http::Method;
 use http::request::Parts;
 use model::IdempotencyKey;
 use std::convert::Infallible;
@@ -27,7 +30,9 @@ impl Describe for CreateHeaders {
         let about = "A repeated request with the same key creates nothing.";
         describe_key(route, about);
         WaitPreference::describe(route, &format!("{WAIT} until it is stored, and return it"));
-        route.add_response_header("ETag", &[201]);
+        // 200 is for a chat whose key exists.
+        route.add_response_header("ETag", &[200, 201]);
+        route.add_response_header("Location", &[200]);
         route.add_problems(&[ProblemType::QuotaExceeded]);
     }
 }
@@ -90,5 +95,28 @@ impl Describe for DeleteHeaders {
     fn describe(route: &mut RouteDescription) {
         route.add_response_header("Location", ANY_SUCCESS);
         ChangeHeaders::describe(route, &format!("the {} is deleted", route.object));
+    }
+}
+
+/// The headers of a request that adds or removes a reaction.
+pub(crate) struct ReactionHeaders(pub(crate) WaitPreference);
+
+impl<S: Sync> FromRequestParts<S> for ReactionHeaders {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpProblem> {
+        Unconditional::from_request_parts(parts, state).await?;
+        if parts.method != Method::DELETE {
+            AlreadyIdempotent::from_request_parts(parts, state).await?;
+        }
+        Ok(Self(WaitPreference::of(&parts.headers)))
+    }
+}
+
+impl Describe for ReactionHeaders {
+    fn describe(route: &mut RouteDescription) {
+        WaitPreference::describe(route, &format!("{WAIT} until the change is stored"));
+        route.add_response_header("Location", &[202]);
+        route.add_problems(&[ProblemType::NeverStored, ProblemType::QuotaExceeded]);
     }
 }

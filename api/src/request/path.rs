@@ -5,13 +5,14 @@ use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http::request::Parts;
-use model::{InvalidValue, Name, Number, User};
+use model::{Emoji, InvalidValue, Name, Number, User};
 use serde_json::json;
 use wire::{FieldError, ProblemType};
 
 pub(super) const TOKEN: &str = "token";
 pub(super) const CHAT: &str = "chat_number";
 const MESSAGE: &str = "message_number";
+const EMOJI: &str = "emoji";
 const KEY: &str = "key_id";
 const USER: &str = "user";
 const WEBHOOK: &str = "webhook_id";
@@ -92,6 +93,30 @@ impl Describe for UserName {
     fn describe(route: &mut RouteDescription) {
         let schema = json!({ "type": "string", "minLength": 1, "maxLength": Name::MAX_CHARACTERS });
         route.add_path_parameter(USER, "The user.", schema);
+    }
+}
+
+/// The emoji in the path.
+pub(crate) struct PathEmoji(pub(crate) Emoji);
+
+impl<S: Sync> FromRequestParts<S> for PathEmoji {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        Emoji::parse(&path_parameter(parts, EMOJI).await?)
+            .map(Self)
+            .map_err(|invalid| HttpProblem::invalid_value(EMOJI, invalid))
+    }
+}
+
+impl Describe for PathEmoji {
+    fn describe(route: &mut RouteDescription) {
+        let schema = json!({ "type": "string", "examples": ["👍"] });
+        route.add_path_parameter(
+            EMOJI,
+            "One emoji of Unicode, with or without U+FE0F.",
+            schema,
+        );
     }
 }
 

@@ -11,7 +11,7 @@ use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHea
 use crate::request::path::ChatNumber;
 use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
 use crate::responses::{
-    ListResponse, deleted, json, not_yet_stored, result_or_accepted, set_location,
+    ListResponse, done_or_accepted, json, not_yet_stored, result_or_accepted, set_location,
 };
 use crate::state::ApiState;
 use axum::extract::State;
@@ -365,7 +365,7 @@ async fn delete_chat(
     let wait = headers.wait;
     let options = headers.into_options(tenant.origin());
     let deletion = api.ops.delete_chat(tenant.id, chat, options).await?;
-    Ok(wait.add_to(deleted(tenant.uri.path(), deletion)))
+    Ok(wait.add_to(done_or_accepted(tenant.uri.path(), deletion)))
 }
 
 /// List gaps: numbers that were taken but never stored.

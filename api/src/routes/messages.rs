@@ -4,7 +4,7 @@ use super::Route;
 use super::search;
 use crate::error::HttpProblem;
 use crate::paths::BASE_PATH;
-use crate::request::auth::{ChatRequest, UnauthenticatedRequest};
+use crate::request::auth::{ChatRequest, TenantRequest, UnauthenticatedRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::EntityTag;
 use crate::request::fields::{Fields, RequestBody};
@@ -12,15 +12,16 @@ use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHea
 use crate::request::path::{ChatNumber, MessageNumbers};
 use crate::request::prefer::WaitPreference;
 use crate::request::query::{NoQuery, Parameter, ParsedQuery, QueryString, RequestQuery};
-use crate::responses::{ListResponse, deleted, json, not_yet_stored, result_or_accepted};
+use crate::responses::{ListResponse, done_or_accepted, json, not_yet_stored, result_or_accepted};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use model::{Content, FixedFields, InvalidValue, Number, TenantId};
+use model::{Content, Emoji, FixedFields, InvalidValue, Number, TenantId};
 use ops::{Action, MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use wire::{Accepted, Message, MessageList, MessageStatus, NotYetStored, Status};
@@ -113,6 +114,7 @@ fn accept_aliases_of_content(fields: &mut Fields<'_>) {
 
 enum MessagesQuery {
     List {
+        reply_to: Option<Number>,
         window: Window,
         limit: u32,
     },
@@ -142,7 +144,15 @@ impl RequestQuery for MessagesQuery {
             None => Window::After(after.unwrap_or(0)),
         };
         let limit = query.limit();
-        Self::List { window, limit }
+        let about = "Only the replies to this message. `complete_through` then does not advance.";
+        let reply_to = query
+            .number("reply_to", about, 1..=Number::MAX.get())
+            .and_then(Number::new);
+        Self::List {
+            reply_to,
+            window,
+            limit,
+        }
     }
 }
 
@@ -262,8 +272,12 @@ async fn list_messages(
     ChatNumber(chat): ChatNumber,
     ParsedQuery(query): ParsedQuery<MessagesQuery>,
 ) -> Result<ListResponse, HttpProblem> {
-    let (window, limit) = match query {
-        MessagesQuery::List { window, limit } => (window, limit),
+    let (reply_to, window, limit) = match query {
+        MessagesQuery::List {
+            reply_to,
+            window,
+            limit,
+        } => (reply_to, window, limit),
         MessagesQuery::Search(input) => {
             return search::search(&api, &tenant, Some(chat), input).await;
         }
@@ -272,7 +286,11 @@ async fn list_messages(
         Window::Before(_) => "before",
         Window::After(_) => "after",
     };
-    let page = api.ops.messages(tenant.id, chat, window, limit).await?;
+    let page = api
+        .ops
+        .messages(tenant.id, chat, reply_to, window, limit)
+        .await?;
+    let my_reactions = my_reactions(&api, &tenant, chat, &page.data).await?;
     let authors = page.data.iter().filter_map(model::Message::author);
     let profiles = api.ops.profiles_of(tenant.id, authors.collect()).await?;
     let data = page.data.into_iter().map(Message::from).collect();
@@ -281,6 +299,7 @@ async fn list_messages(
         next: page.next.map(Number::get),
         complete_through: page.complete_through,
         users: profiles.into_iter().collect(),
+        my_reactions,
     };
     let mut response = ListResponse::new(&list);
     if let Some(next) = list.next {
@@ -290,6 +309,28 @@ async fn list_messages(
         );
     }
     Ok(response)
+}
+
+async fn my_reactions(
+    api: &ApiState,
+    tenant: &TenantRequest,
+    chat: Number,
+    messages: &[model::Message],
+) -> Result<BTreeMap<String, Vec<String>>, HttpProblem> {
+    let Some(user) = &tenant.user else {
+        return Ok(BTreeMap::new());
+    };
+    let with_reactions = messages.iter().filter(|it| !it.counts.reactions.is_empty());
+    let numbers: Vec<Number> = with_reactions.map(|message| message.number).collect();
+    let own = api
+        .ops
+        .reactions_of_user(tenant.id, chat, &numbers, user)
+        .await?;
+    let texts = |emoji: Vec<Emoji>| emoji.iter().map(|it| it.as_str().to_owned()).collect();
+    Ok(own
+        .into_iter()
+        .map(|(number, emoji)| (number.to_string(), texts(emoji)))
+        .collect())
 }
 
 /// Show a message.
@@ -397,7 +438,7 @@ async fn delete_message(
         .ops
         .delete_message(tenant.id, chat, number, options)
         .await?;
-    Ok(wait.add_to(deleted(tenant.uri.path(), deletion)))
+    Ok(wait.add_to(done_or_accepted(tenant.uri.path(), deletion)))
 }
 
 /// Show the status of a message.

@@ -67,11 +67,13 @@ pub(super) fn complete_through(page: &MessageList, after: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeMap;
     use wire::Users;
 
     fn page(next: Option<u64>, complete_through: u64) -> MessageList {
         MessageList {
             users: Users::default(),
+            my_reactions: BTreeMap::new(),
             data: vec![],
             next,
             complete_through,

@@ -29,6 +29,7 @@ mod keys;
 mod limits;
 mod list;
 mod members;
+mod message_counts;
 #[cfg(feature = "cluster")]
 mod mysql;
 mod numbers;
@@ -36,6 +37,7 @@ mod pool;
 mod profiles;
 mod purge;
 mod purge_cursors;
+mod reactions;
 mod read_positions;
 mod reader;
 mod removal;

@@ -1,10 +1,10 @@
 //! Changes of chats and messages, and their places in the log of their application.
 
-use crate::{AppId, Chat, Message, Millis, Number, Rev, Role, Uid, User};
+use crate::{AppId, Chat, Message, Millis, Number, Reaction, Rev, Role, Uid, User};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A change of a chat, of a message, or of the members of a chat.
+/// A change of a chat, or of something in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     pub kind: ChangeKind,
@@ -19,6 +19,8 @@ pub enum Subject {
     Message(Number),
     /// A member has joined (`Created`), was changed, or has left (`Deleted`).
     Member(ChangedMember),
+    /// A reaction to this message was added (`Created`) or removed (`Deleted`).
+    Reaction(Number, Reaction),
 }
 
 /// A member right after a change.
@@ -88,7 +90,17 @@ pub enum ChangedObject {
     Chat(Chat),
     Message(Message),
     Deleted(DeletedObject),
-    Member { chat: Number, member: ChangedMember },
+    Member {
+        chat: Number,
+        member: ChangedMember,
+    },
+    Reaction {
+        chat: Number,
+        message: Number,
+        reaction: Reaction,
+        /// The reactions of the message with this emoji.
+        count: u64,
+    },
 }
 
 /// What is left of a chat or message that was deleted, or whose chat or application was.
@@ -102,13 +114,13 @@ pub struct DeletedObject {
 }
 
 impl ChangedObject {
-    /// The numbers of the chat and the message, as in `Change`. `None` for a member.
+    /// The numbers of the chat and the message, as in `Change`. `None` for anything else.
     pub fn numbers(&self) -> Option<(Number, Option<Number>)> {
         match self {
             Self::Chat(chat) => Some((chat.number, None)),
             Self::Message(message) => Some((message.chat, Some(message.number))),
             Self::Deleted(deleted) => Some((deleted.chat, deleted.message)),
-            Self::Member { .. } => None,
+            Self::Member { .. } | Self::Reaction { .. } => None,
         }
     }
 
@@ -117,7 +129,7 @@ impl ChangedObject {
         match self {
             Self::Message(message) => message.author(),
             Self::Member { member, .. } => Some(member.user.clone()),
-            Self::Chat(_) | Self::Deleted(_) => None,
+            Self::Chat(_) | Self::Deleted(_) | Self::Reaction { .. } => None,
         }
     }
 
@@ -127,7 +139,7 @@ impl ChangedObject {
             Self::Chat(chat) => chat.number,
             Self::Message(message) => message.chat,
             Self::Deleted(deleted) => deleted.chat,
-            Self::Member { chat, .. } => *chat,
+            Self::Member { chat, .. } | Self::Reaction { chat, .. } => *chat,
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::{
     AppId, ChatKey, Content, ExternalKey, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata,
-    Millis, Name, Partitions, Rev, Role, Uid, User, text_bytes,
+    Millis, Name, Partitions, Reaction, Rev, Role, State, Uid, User, text_bytes,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -50,6 +50,7 @@ pub enum Command {
     CreateMessage(CreateMessage),
     EditMessage(EditMessage),
     DeleteMessage(DeleteMessage),
+    SetReaction(SetReaction),
     IndexRows(IndexRows),
 }
 
@@ -156,6 +157,16 @@ pub struct DeleteMessage {
     pub accepted_at: Millis,
 }
 
+/// Adds a reaction, or removes it. The revision is one of the chat; that of the message stays.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetReaction {
+    pub key: MessageKey,
+    pub reaction: Reaction,
+    pub state: State,
+    pub rev: Rev,
+    pub accepted_at: Millis,
+}
+
 /// Messages whose current rows are to be indexed. The command contains only keys, so the queue
 /// stays small.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -225,9 +236,10 @@ impl Command {
     pub fn queue(&self) -> Queue {
         match self {
             Self::CreateChat(_) | Self::EditChat(_) | Self::DeleteChat(_) => Queue::Chats,
-            Self::CreateMessage(_) | Self::EditMessage(_) | Self::DeleteMessage(_) => {
-                Queue::Messages
-            }
+            Self::CreateMessage(_)
+            | Self::EditMessage(_)
+            | Self::DeleteMessage(_)
+            | Self::SetReaction(_) => Queue::Messages,
             Self::IndexRows(command) if command.is_bulk => Queue::BulkIndexing,
             Self::IndexRows(_) => Queue::Indexing,
         }
@@ -249,6 +261,7 @@ impl Command {
                 command.metadata.iter().flatten().next(),
             ),
             Self::DeleteChat(_) | Self::DeleteMessage(_) => (None, None),
+            Self::SetReaction(command) => return command.reaction.text_bytes(),
             Self::IndexRows(command) => return command.bytes,
         };
         text_bytes([content.map(Content::as_str), metadata.map(Metadata::as_str)])
@@ -264,6 +277,7 @@ impl Command {
             Self::CreateMessage(command) => Some(command.key.chat.app),
             Self::EditMessage(command) => Some(command.key.chat.app),
             Self::DeleteMessage(command) => Some(command.key.chat.app),
+            Self::SetReaction(command) => Some(command.key.chat.app),
             Self::IndexRows(_) => None,
         }
     }
@@ -276,7 +290,10 @@ impl Command {
             Self::DeleteChat(command) => (command.key, command.rev, &command.if_match),
             Self::EditMessage(command) => (command.key.chat, command.rev, &command.if_match),
             Self::DeleteMessage(command) => (command.key.chat, command.rev, &command.if_match),
-            Self::CreateChat(_) | Self::CreateMessage(_) | Self::IndexRows(_) => return None,
+            Self::CreateChat(_)
+            | Self::CreateMessage(_)
+            | Self::SetReaction(_)
+            | Self::IndexRows(_) => return None,
         };
         Some((chat, rev, if_match.as_ref()?))
     }
@@ -288,7 +305,10 @@ impl Command {
             | Self::DeleteChat(DeleteChat { if_match, .. })
             | Self::EditMessage(EditMessage { if_match, .. })
             | Self::DeleteMessage(DeleteMessage { if_match, .. }) => *if_match = None,
-            Self::CreateChat(_) | Self::CreateMessage(_) | Self::IndexRows(_) => {}
+            Self::CreateChat(_)
+            | Self::CreateMessage(_)
+            | Self::SetReaction(_)
+            | Self::IndexRows(_) => {}
         }
         self
     }
@@ -301,6 +321,7 @@ impl Command {
             Self::CreateMessage(command) => command.accepted_at,
             Self::EditMessage(command) => command.accepted_at,
             Self::DeleteMessage(command) => command.accepted_at,
+            Self::SetReaction(command) => command.accepted_at,
             Self::IndexRows(command) => command.accepted_at,
         }
     }

@@ -18,6 +18,7 @@ mod objects;
 mod partitions;
 mod pools;
 pub mod rates;
+mod reactions;
 pub mod rows;
 pub mod search;
 mod system_id;
@@ -46,6 +47,7 @@ pub use objects::{
 };
 pub use partitions::Partitions;
 pub use pools::PoolKind;
+pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionRow, ReactionsOfUser};
 pub use system_id::SystemId;
 pub use text::{Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};

@@ -4,7 +4,7 @@ use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
 use crate::rates::Rates;
 use crate::text::{Content, Name, User};
-use crate::{ContentRevs, ExternalKey, FixedFields};
+use crate::{ContentRevs, ExternalKey, FixedFields, MessageCounts};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
 
@@ -123,6 +123,7 @@ pub struct Message {
     pub content: Content,
     pub metadata: Option<Metadata>,
     pub fixed: FixedFields,
+    pub counts: MessageCounts,
     pub rev: Rev,
     pub field_revs: FieldRevs,
     pub content_revs: ContentRevs,

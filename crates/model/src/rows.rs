@@ -9,9 +9,9 @@
 //! has no uid and names the number under which the message is stored, in the same chat.
 
 use crate::{
-    AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, ExternalKey, FieldRevs,
-    Fingerprint, FixedFields, Member, Message, MessageKey, Metadata, Millis, Name, Number, Rev,
-    State, Uid, User, text_bytes,
+    AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, Emoji, ExternalKey, FieldRevs,
+    Fingerprint, FixedFields, Member, Message, MessageCounts, MessageKey, Metadata, Millis, Name,
+    Number, ReactionKey, ReactionRow, Rev, State, Uid, User, text_bytes,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -157,7 +157,7 @@ impl MessageRow {
         }
     }
 
-    /// A live message as a reader sees it; `None` for stubs and deleted ones.
+    /// A live message as a reader sees it, but without its counts; `None` for stubs and deleted ones.
     pub fn into_live(self) -> Option<Message> {
         let (field_revs, content_revs) = (self.field_revs(), self.content_revs());
         let (Some(uid), Some(content), State::Live) = (self.uid, self.content, self.state) else {
@@ -170,6 +170,7 @@ impl MessageRow {
             content,
             metadata: self.metadata,
             fixed: self.fixed,
+            counts: MessageCounts::default(),
             rev: self.rev,
             field_revs,
             content_revs,
@@ -192,6 +193,14 @@ impl MessageRow {
             author: Rev::from_stored(self.content_rev.as_i64() - self.backend_rev.as_i64()),
             backend: self.backend_rev,
         }
+    }
+
+    pub fn reply(&self) -> Option<Reply> {
+        let to = self.fixed.reply_to.filter(|_| self.is_live())?;
+        Some(Reply {
+            to: self.key.chat.message(to),
+            number: self.key.number,
+        })
     }
 
     pub fn is_stub(&self) -> bool {
@@ -229,6 +238,8 @@ pub struct Keys {
     pub messages: BTreeSet<MessageKey>,
     /// Message rows with these uids, whatever their keys are.
     pub uids: BTreeSet<(AppId, Uid)>,
+    /// Each with its message in `messages`, whose lock covers it.
+    pub reactions: BTreeSet<ReactionKey>,
     /// Keys of creates whose numbers may have been recorded as gaps.
     pub late: BTreeSet<MessageKey>,
     /// Edits and deletes with a condition, which may have been checked before.
@@ -246,6 +257,8 @@ pub struct ExistingRows {
     /// Those of `Keys::parents` that exist.
     pub parents: HashSet<ChatKey>,
     pub messages: HashMap<MessageKey, MessageRow>,
+    /// Under the number that an alias resolves to.
+    pub reactions: HashMap<ReactionKey, ReactionRow>,
     /// New numbers for late creates whose own number was recorded as a gap.
     pub renumbered: HashMap<MessageKey, Number>,
     /// Those of `Keys::preconditions` that were checked, and whether they held.
@@ -261,6 +274,12 @@ pub struct Plan {
     pub new_members: Vec<(ChatKey, Member)>,
     pub new_messages: Vec<MessageRow>,
     pub changed_messages: Vec<MessageRow>,
+    pub new_reactions: Vec<(ReactionKey, ReactionRow)>,
+    pub changed_reactions: Vec<(ReactionKey, ReactionRow)>,
+    pub new_replies: Vec<Reply>,
+    pub deleted_replies: Vec<Reply>,
+    /// How the reactions of a message with an emoji change, and without one its replies.
+    pub message_counts: BTreeMap<(MessageKey, Option<Emoji>), i64>,
     /// What the new rows add to the activity of their chats.
     pub activity: BTreeMap<ChatKey, Activity>,
     pub ledger: Vec<LedgerEntry>,
@@ -275,6 +294,13 @@ pub struct Plan {
     pub aliases: HashMap<MessageKey, Number>,
     /// The id by which the journal knows this transaction. It is written even if nothing else is.
     pub commit: Option<Uid>,
+}
+
+/// A live message that replies to another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reply {
+    pub to: MessageKey,
+    pub number: Number,
 }
 
 /// The newest of some messages of a chat, or its creation.
@@ -366,7 +392,7 @@ impl LedgerEntry {
 pub enum CountKey {
     /// Its bytes include those of the profiles.
     ChatsOf(AppId),
-    /// Its bytes include those of the members of the chat.
+    /// Its bytes include those of the members and reactions of the chat.
     MessagesOf(ChatKey),
     /// All messages of an application, and the bytes of its chats and messages. This is the sum of
     /// the other counts, which a fold updates together with them, so the ledger has no entries for

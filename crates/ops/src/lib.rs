@@ -28,6 +28,7 @@ mod messages;
 pub mod persist;
 mod profiles;
 mod quota;
+mod reactions;
 pub mod reindex;
 mod requests;
 mod rights;

@@ -95,25 +95,27 @@ impl Ops {
         self.maybe_stored(found, scope, number).await
     }
 
+    /// A page of the messages of a chat, or of those that reply to one.
     pub async fn messages(
         &self,
         tenant: TenantId,
         chat: Number,
+        reply_to: Option<Number>,
         window: Window,
         limit: u32,
     ) -> Result<MessagePage> {
         let store = &self.ports.store;
-        let found = store.messages(tenant, chat, window, limit).await?;
+        let found = match reply_to {
+            Some(to) => store.replies(tenant, chat, to, window, limit).await?,
+            None => store.messages(tenant, chat, window, limit).await?,
+        };
         let chats = Scope::Chats(tenant.app());
         Ok(match self.maybe_stored(found, chats, chat).await? {
             MaybeStored::Stored(page) => page,
             MaybeStored::Processing => MessagePage {
                 data: Vec::new(),
                 next: None,
-                complete_through: match window {
-                    Window::After(after) => after,
-                    Window::Before(_) => 0,
-                },
+                complete_through: window.start(),
             },
         })
     }
@@ -206,7 +208,7 @@ impl Ops {
     }
 
     /// The response contains the message's uid, so the message has to be stored.
-    async fn message_to_change(
+    pub(crate) async fn message_to_change(
         &self,
         tenant: TenantId,
         chat: Number,

@@ -10,6 +10,7 @@
 mod changes;
 mod plan;
 mod store;
+mod writes;
 
 pub use plan::{keys, keys_if_new, plan};
 pub use store::{CommandResult, store};

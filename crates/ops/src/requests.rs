@@ -5,11 +5,12 @@
 
 use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
+    SetReaction,
 };
 use model::{
     Accepted, AppId, Chat, ChatKey, Content, ExternalKey, FieldRevs, Fingerprint, FixedFields,
-    IfMatch, Member, Message, Metadata, Millis, Name, Number, Rev, Role, Uid, Usage, User,
-    text_bytes,
+    IfMatch, Member, Message, Metadata, Millis, Name, Number, Reaction, Rev, Role, State, Uid,
+    Usage, User, text_bytes,
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -83,6 +84,7 @@ pub(crate) enum Modification {
     DeleteChat,
     EditMessage(MessageEdit),
     DeleteMessage,
+    SetReaction(Reaction, State),
 }
 
 impl NewChat {
@@ -216,6 +218,13 @@ impl ObjectChange {
                 content: edit.content,
                 metadata: edit.metadata,
                 if_match,
+                accepted_at,
+            }),
+            Modification::SetReaction(reaction, state) => Command::SetReaction(SetReaction {
+                key: chat.message(self.target.number),
+                reaction,
+                state,
+                rev,
                 accepted_at,
             }),
             Modification::DeleteMessage => Command::DeleteMessage(DeleteMessage {

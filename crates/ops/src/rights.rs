@@ -94,6 +94,22 @@ impl<'a> Actor<'a> {
         }
     }
 
+    /// The user who reacts: the caller, or the one that the backend has `named`.
+    pub fn reacting_user(self, named: Option<User>) -> Result<User> {
+        self.check(Action::Send)?;
+        match (self.user(), named) {
+            (Some(user), Some(named)) if *user != named => {
+                Err(Error::Forbidden("users can set only their own reactions"))
+            }
+            (Some(user), _) => Ok(user.clone()),
+            (None, Some(named)) => Ok(named),
+            (None, None) => {
+                let fix = "with a key, name the user who reacts in the URL: ?user=ada";
+                Err(Error::invalid("user", InvalidValue::new("is missing", fix)))
+            }
+        }
+    }
+
     /// The user, if this actor may `ActAsUser`.
     pub fn acting_user(self) -> Result<&'a User> {
         self.check(Action::ActAsUser)?;

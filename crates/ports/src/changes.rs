@@ -2,7 +2,9 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{AppId, Change, ChangedObject, EventId, LoggedChange, Profiles, Signal};
+use model::{
+    AppId, Change, ChangedObject, Emoji, EventId, LoggedChange, MessageKey, Profiles, Signal,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 
@@ -35,6 +37,8 @@ pub struct ChangedObjects {
     pub objects: Vec<ChangedObject>,
     /// Those of the authors and members.
     pub profiles: Profiles,
+    /// By message and emoji, for the reactions. Those of 0 are missing.
+    pub reaction_counts: HashMap<(MessageKey, Emoji), u64>,
 }
 
 /// Notifies the processes that serve readers. A notification can be lost, so readers also look for

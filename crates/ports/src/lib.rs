@@ -18,6 +18,7 @@ mod members;
 mod numbering;
 mod profiles;
 mod queues;
+mod reactions;
 mod reading;
 pub mod retry;
 mod search;
@@ -43,6 +44,7 @@ pub use members::{KEEP_MEMBERS_MS, MemberCheck, MemberLimits, Members};
 pub use numbering::{IdempotencyClaim, NumberGrant, Numbers};
 pub use profiles::ProfileStore;
 pub use queues::{Backlog, Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
+pub use reactions::{ReactionFilter, Reactions};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
 pub use search::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild,

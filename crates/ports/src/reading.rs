@@ -42,6 +42,16 @@ pub trait Reader: Send + Sync {
         window: Window,
         limit: u32,
     ) -> Result<Lookup<MessagePage>>;
+    /// Like `messages`, but only those that reply to this one. `complete_through` is
+    /// `Window::start`.
+    async fn replies(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        reply_to: Number,
+        window: Window,
+        limit: u32,
+    ) -> Result<Lookup<MessagePage>>;
     /// Those of the messages with these keys that are live, in no particular order.
     async fn messages_by_key(&self, tenant: TenantId, keys: &[MessageKey]) -> Result<Vec<Message>>;
     /// The message row with this uid, deleted or not. It decides what an idempotency key means,
@@ -80,6 +90,16 @@ pub enum Lookup<T> {
 pub enum Window {
     After(u64),
     Before(Number),
+}
+
+impl Window {
+    /// The `complete_through` of a page that knows nothing about missing messages.
+    pub fn start(self) -> u64 {
+        match self {
+            Self::After(after) => after,
+            Self::Before(_) => 0,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use crate::reading::{GlobalReader, Reader};
 use crate::upkeep::Upkeep;
 use crate::webhooks::Webhooks;
 use crate::writing::Sequences;
-use crate::{Inboxes, ProfileStore};
+use crate::{Inboxes, ProfileStore, Reactions};
 
 /// The traits that one database implements together. A function that needs only one of them takes
 /// that one; a `&dyn Store` coerces to it.
@@ -20,6 +20,7 @@ pub trait Store:
     + ProfileStore
     + Inboxes
     + Reader
+    + Reactions
     + GlobalReader
     + Sequences
     + ChangeLog

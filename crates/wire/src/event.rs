@@ -4,7 +4,7 @@ use crate::chat::{Chat, DeletedChat};
 use crate::json::Json;
 use crate::member::{ChatMember, ReadPosition};
 use crate::message::DeletedMessage;
-use crate::{ChangedMember, MessageWithUsers, Users};
+use crate::{ChangedMember, ChangedReaction, MessageWithUsers, Users};
 use model::{ChangeKind, ChangedObject, DeletedObject, Signal, SignalKind};
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ pub struct EventPage {
     pub reset: bool,
 }
 
-/// A change of a chat, a message or the members of a chat.
+/// A change of a chat, or of something in it.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Event {
     pub id: String,
@@ -31,10 +31,12 @@ pub struct Event {
 
 pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
     let Some((_, message)) = object.numbers() else {
-        return match kind {
-            ChangeKind::Created => "member.joined",
-            ChangeKind::Edited => "member.changed",
-            ChangeKind::Deleted => "member.left",
+        return match (object, kind) {
+            (ChangedObject::Reaction { .. }, ChangeKind::Deleted) => "reaction.removed",
+            (ChangedObject::Reaction { .. }, _) => "reaction.added",
+            (_, ChangeKind::Created) => "member.joined",
+            (_, ChangeKind::Edited) => "member.changed",
+            (_, ChangeKind::Deleted) => "member.left",
         };
     };
     match (message, kind) {
@@ -47,7 +49,7 @@ pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
     }
 }
 
-/// The chat or message as it is now, or the member that has changed. `users` has the profile of
+/// The chat or message as it is now, or what else has changed. `users` has the profile of
 /// `ChangedObject::shown_user`. `is_masked`: without what only the backend and that user may see.
 pub fn event_data(kind: ChangeKind, object: &ChangedObject, users: Users, is_masked: bool) -> Json {
     match object.clone() {
@@ -64,6 +66,18 @@ pub fn event_data(kind: ChangeKind, object: &ChangedObject, users: Users, is_mas
             role: member.role.into(),
             muted: (!is_masked).then_some(member.muted),
             users,
+        }),
+        ChangedObject::Reaction {
+            chat,
+            message,
+            reaction,
+            count,
+        } => Json::of(&ChangedReaction {
+            chat_number: chat.get(),
+            message_number: message.get(),
+            emoji: reaction.emoji.as_str().to_owned(),
+            user: (!is_masked).then(|| reaction.user.into()),
+            count,
         }),
         ChangedObject::Deleted(object) => deleted_data(&object),
     }

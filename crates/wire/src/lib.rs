@@ -23,6 +23,7 @@ mod open_enum;
 mod problem;
 mod problem_type;
 mod profile;
+mod reaction;
 #[cfg(feature = "schema")]
 mod schema;
 mod search;
@@ -53,5 +54,6 @@ pub use open_enum::OpenEnum;
 pub use problem::{FieldError, Problem};
 pub use problem_type::ProblemType;
 pub use profile::{Profile, ProfileEdit, ShortProfile, Users};
+pub use reaction::{ChangedReaction, Reaction, ReactionCount, ReactionList};
 pub use search::{FoundMessage, SearchResult};
 pub use webhook::{Webhook, WebhookPayload, WebhookPayloadKind, WebhookWithSecret};

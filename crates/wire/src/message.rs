@@ -1,9 +1,10 @@
 //! Messages: as the server shows them, and as a client sends them.
 
-use crate::Users;
 use crate::json::Json;
+use crate::{ReactionCount, Users};
 use model::Number;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -20,6 +21,12 @@ pub struct Message {
     pub metadata: Option<Json>,
     #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::maybe_number))]
     pub reply_to: Option<u64>,
+    /// It changes without an event.
+    #[serde(default)]
+    pub replies_count: u64,
+    /// The most frequent first, at most 50.
+    #[serde(default)]
+    pub reactions: Vec<ReactionCount>,
     pub rev: u64,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
     pub created_at: String,
@@ -37,6 +44,7 @@ impl From<model::Message> for Message {
             content,
             metadata,
             fixed: model::FixedFields { author, reply_to },
+            counts: model::MessageCounts { replies, reactions },
             rev,
             created_at,
             stored_at: _,
@@ -53,6 +61,14 @@ impl From<model::Message> for Message {
             author: author.map(String::from),
             metadata: metadata.map(Json::from),
             reply_to: reply_to.map(Number::get),
+            replies_count: replies,
+            reactions: reactions
+                .into_iter()
+                .map(|(emoji, count)| ReactionCount {
+                    emoji: emoji.as_str().to_owned(),
+                    count,
+                })
+                .collect(),
             rev: rev.get(),
             created_at: created_at.to_rfc3339(),
             updated_at: updated_at.to_rfc3339(),
@@ -71,6 +87,9 @@ pub struct MessageList {
     pub complete_through: u64,
     #[serde(default)]
     pub users: Users,
+    /// The emoji with which the user has reacted, by the number of the message. Empty for a key.
+    #[serde(default)]
+    pub my_reactions: BTreeMap<String, Vec<String>>,
 }
 
 /// A message, and the profile of its author.
@@ -176,6 +195,8 @@ impl From<Message> for NewMessage {
             author,
             metadata,
             reply_to,
+            replies_count: _,
+            reactions: _,
             rev: _,
             created_at,
             updated_at: _,

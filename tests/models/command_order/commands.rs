@@ -128,7 +128,7 @@ pub(super) fn expected_rows(commands: &[Command]) -> (Row, Row) {
                 apply_edit(&mut message, delete.rev, false, false);
                 message.deleted = true;
             }
-            Command::IndexRows(_) => {}
+            Command::SetReaction(_) | Command::IndexRows(_) => {}
         }
     }
     for row in [&mut chat, &mut message] {

@@ -161,6 +161,11 @@ impl Writes {
     pub(super) fn of(plan: &Plan) -> Self {
         let Plan {
             new_members: _,
+            new_reactions: _,
+            changed_reactions: _,
+            new_replies: _,
+            deleted_replies: _,
+            message_counts: _,
             activity: _,
             new_chats,
             changed_chats,

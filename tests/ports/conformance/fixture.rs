@@ -17,7 +17,7 @@ use model::{
 use ops::persist::{self, CommandResult};
 use ports::{
     ApplicationRecords, Applications, ChangeLog, Creation, GlobalReader, Inboxes, Lookup, Members,
-    NewApplication, ProfileStore, Reader, Sequences, Upkeep, Webhooks, Writer,
+    NewApplication, ProfileStore, Reactions, Reader, Sequences, Upkeep, Webhooks, Writer,
 };
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -40,6 +40,7 @@ pub(crate) struct Store {
     pub(crate) records: Arc<dyn ApplicationRecords>,
     pub(crate) members: Arc<dyn Members>,
     pub(crate) inboxes: Arc<dyn Inboxes>,
+    pub(crate) reactions: Arc<dyn Reactions>,
     pub(crate) profiles: Arc<dyn ProfileStore>,
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) global_reader: Arc<dyn GlobalReader>,
@@ -64,6 +65,7 @@ impl Store {
             records: store.clone(),
             members: store.clone(),
             inboxes: store.clone(),
+            reactions: store.clone(),
             profiles: store.clone(),
             reader: store.clone(),
             global_reader: store.clone(),

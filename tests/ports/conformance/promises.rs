@@ -28,6 +28,14 @@ macro_rules! promises_of_the_store {
             the_badge_leaves_out_muted_chats_and_own_messages_and_stops_at_100,
             an_entry_of_an_inbox_has_the_first_other_members,
         );
+        $each!(reactions:
+            the_highest_revision_of_a_reaction_wins_in_any_order_and_repetition,
+            concurrent_writers_count_each_reaction_once,
+            a_message_shows_its_50_most_frequent_emoji_however_many_it_has,
+            reactions_leave_with_their_message_and_their_chat,
+            a_removed_reaction_is_forgotten_when_it_is_old,
+            the_live_replies_to_a_message_are_listed_and_counted,
+        );
         $each!(keyed_chats:
             a_key_is_bound_to_one_number_until_its_chat_is_deleted,
             a_replayed_chat_gets_its_key_unless_that_is_taken,

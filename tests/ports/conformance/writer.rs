@@ -56,6 +56,7 @@ pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
             content: create.content,
             metadata: create.metadata,
             fixed: create.fixed,
+            counts: stored.counts.clone(),
             rev: Rev::CREATED,
             field_revs: FieldRevs::default(),
             content_revs: ContentRevs::default(),

@@ -117,6 +117,7 @@ impl Inner {
             members: _,
             parents: _,
             messages,
+            reactions: _,
             renumbered: _,
             preconditions,
         } = &self.rows;

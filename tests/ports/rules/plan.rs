@@ -163,7 +163,10 @@ fn with_condition(mut command: Command, condition: Option<IfMatch>) -> Command {
         | Command::DeleteChat(DeleteChat { if_match, .. })
         | Command::EditMessage(EditMessage { if_match, .. })
         | Command::DeleteMessage(DeleteMessage { if_match, .. }) => *if_match = condition,
-        Command::CreateChat(_) | Command::CreateMessage(_) | Command::IndexRows(_) => {}
+        Command::CreateChat(_)
+        | Command::CreateMessage(_)
+        | Command::SetReaction(_)
+        | Command::IndexRows(_) => {}
     }
     command
 }

@@ -128,7 +128,7 @@ async fn a_reader_that_follows_a_busy_chat_misses_no_message() {
     let (mut seen, mut after) = (Vec::new(), 0);
     let window = |after| {
         chat.ops
-            .messages(chat.tenant, chat.number, Window::After(after), 7)
+            .messages(chat.tenant, chat.number, None, Window::After(after), 7)
     };
     while after < 320 {
         let page = window(after).await.unwrap();

@@ -164,7 +164,9 @@ impl Chat {
 
     pub(crate) async fn page(&self, after: u64) -> MessagePage {
         let window = Window::After(after);
-        let page = self.ops.messages(self.tenant, self.number, window, 100);
+        let page = self
+            .ops
+            .messages(self.tenant, self.number, None, window, 100);
         page.await.unwrap()
     }
 

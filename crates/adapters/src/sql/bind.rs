@@ -8,8 +8,9 @@ use super::driver::Parameters;
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
-    AppId, Author, ChatKey, Content, ExternalKey, Fingerprint, Image, KeyId, MessageKey, Metadata,
-    Millis, Name, Number, Quota, Rev, Role, Scope, State, TenantId, Token, Uid, User,
+    AppId, Author, ChatKey, Content, Emoji, ExternalKey, Fingerprint, Image, KeyId, MessageKey,
+    Metadata, Millis, Name, Number, Quota, Reaction, Rev, Role, Scope, State, TenantId, Token, Uid,
+    User,
 };
 
 pub(super) trait Bind {
@@ -61,6 +62,7 @@ stored_as! {
     Author: |author| author.as_str().to_owned();
     User: |user| user.as_str().to_owned();
     ExternalKey: |key| key.as_str().to_owned();
+    Emoji: |emoji| emoji.as_str().to_owned();
     Role: |role| role.as_str().to_owned();
     Image: |image| image.as_str().to_owned();
     Content: |content| content.as_str().to_owned();
@@ -82,6 +84,13 @@ impl Bind for ChatKey {
 impl Bind for MessageKey {
     fn bind_to(&self, parameters: Parameters) -> Parameters {
         (self.chat, self.number).bind_to(parameters)
+    }
+}
+
+/// In the order of the primary key.
+impl Bind for Reaction {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (&self.user, &self.emoji).bind_to(parameters)
     }
 }
 

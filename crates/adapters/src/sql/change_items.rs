@@ -1,11 +1,12 @@
 //! The text in which an entry of the log keeps its changes.
 //!
 //! `c7 e7.12 d7@YWRh,reader,0,0`: chat 7 was created, its message 12 was edited, and a member has
-//! left it. A user is in base64, here followed by the role, `muted` and `is_private`.
+//! left it. A user is in base64, here followed by the role, `muted` and `is_private`. A
+//! reaction is a message, a user and an emoji in base64: `c7.12@YWRh,8J-RjQ`.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use model::{Change, ChangeKind, ChangedMember, Number, Subject, User};
+use model::{Change, ChangeKind, ChangedMember, Emoji, Number, Reaction, Subject, User};
 
 pub(super) fn encode_items(changes: &[Change]) -> String {
     changes.iter().map(encode).collect::<Vec<_>>().join(" ")
@@ -28,6 +29,11 @@ fn encode(change: &Change) -> String {
             let [muted, is_private] = [member.muted, member.is_private].map(u8::from);
             format!("{kind}{chat}@{user},{role},{muted},{is_private}")
         }
+        Subject::Reaction(message, Reaction { emoji, user }) => {
+            let [user, emoji] =
+                [user.as_str(), emoji.as_str()].map(|it| URL_SAFE_NO_PAD.encode(it));
+            format!("{kind}{chat}.{message}@{user},{emoji}")
+        }
     }
 }
 
@@ -49,6 +55,13 @@ fn decode(item: &str) -> Option<Change> {
             muted: *muted == "1",
             is_private: *is_private == "1",
         }),
+        ([message], [user, emoji]) => Subject::Reaction(
+            *message,
+            Reaction {
+                user: User::from_stored(decode_text(user)?),
+                emoji: Emoji::from_stored(decode_text(emoji)?),
+            },
+        ),
         _ => return None,
     };
     Some(Change {

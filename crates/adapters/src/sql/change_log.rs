@@ -138,13 +138,16 @@ impl ChangeLog for SqlStore {
 
     async fn changed_objects(&self, app: AppId, changes: &[Change]) -> Result<ChangedObjects> {
         let (mut chats, mut messages) = (BTreeSet::new(), BTreeSet::new());
-        let mut users = BTreeSet::new();
+        let (mut users, mut reactions) = (BTreeSet::new(), BTreeSet::new());
         for change in changes {
             let chat = app.chat(change.chat);
             match &change.subject {
                 Subject::Chat => chats.insert(chat),
                 Subject::Message(number) => messages.insert(chat.message(*number)),
                 Subject::Member(member) => users.insert(member.user.clone()),
+                Subject::Reaction(number, it) => {
+                    reactions.insert((chat.message(*number), it.emoji.clone()))
+                }
             };
         }
         let mut objects = self.changed_chats(chats).await?;
@@ -160,9 +163,20 @@ impl ChangeLog for SqlStore {
             self.messages_with_keys(&sql, &messages, changed_message)
                 .await?,
         );
+        let live = objects.iter_mut().filter_map(|object| match object {
+            ChangedObject::Message(message) => Some(message),
+            _ => None,
+        });
+        let live = live.collect();
+        self.fill_counts(app, live).await?;
         users.extend(objects.iter().filter_map(ChangedObject::shown_user));
         let profiles = self.read_profiles(app, &users).await?;
-        Ok(ChangedObjects { objects, profiles })
+        let reaction_counts = self.reaction_counts(&reactions).await?;
+        Ok(ChangedObjects {
+            objects,
+            profiles,
+            reaction_counts,
+        })
     }
 }
 

@@ -5,8 +5,8 @@ use model::error::{Error, Result};
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
-    AppId, ChatKey, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis, Number,
-    Quota, Rev, Role, Scope, State, Token, Uid, User,
+    AppId, ChatKey, Emoji, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis,
+    Number, Quota, Reaction, Rev, Role, Scope, State, Token, Uid, User,
 };
 use ports::StoredRequest;
 
@@ -183,6 +183,14 @@ impl<'r> ColumnReader<'r> {
 
     pub(super) fn user(&mut self) -> Result<User> {
         self.get().map(User::from_stored)
+    }
+
+    /// Reads `user` and `emoji`.
+    pub(super) fn reaction(&mut self) -> Result<Reaction> {
+        Ok(Reaction {
+            user: self.user()?,
+            emoji: self.get().map(Emoji::from_stored)?,
+        })
     }
 
     pub(super) fn role(&mut self) -> Result<Role> {

@@ -78,10 +78,18 @@ impl GlobalReader for SqlStore {
         let rows = self
             .rows_after(&list, &from, columns, after, i64::from(limit) + 1)
             .await?;
-        let rows: Vec<_> = rows
+        let mut rows: Vec<_> = rows
             .into_iter()
             .map(|(key, message)| (key, message.flatten()))
             .collect();
+        for of_one in rows.chunk_by_mut(|a, b| a.0.chat.app == b.0.chat.app) {
+            let app = of_one[0].0.chat.app;
+            let messages = of_one
+                .iter_mut()
+                .filter_map(|(_, row)| Some(&mut row.as_mut()?.1))
+                .collect();
+            self.fill_counts(app, messages).await?;
+        }
         let messages = rows
             .iter()
             .map(|(_, row)| row.as_ref().map(|(_, message)| message));

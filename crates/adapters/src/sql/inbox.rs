@@ -14,7 +14,7 @@ use super::list::{ListQuery, page, skip_damaged};
 use super::reader::chat_columns;
 use super::rows::MESSAGE_COLUMNS;
 use super::statement::{any_of, placeholders, select_chunks};
-use super::{SqlStore, Tx, activity};
+use super::{SqlStore, Tx, activity, message_counts};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::MessageRow;
@@ -318,6 +318,12 @@ impl Inbox<'_> {
             }
         }
         last_messages.extend(messages(&mut self.tx, older).await?);
+        message_counts::fill(
+            self.tx.session(),
+            self.app,
+            last_messages.values_mut().collect(),
+        )
+        .await?;
         Ok(last_messages)
     }
 }

@@ -145,22 +145,20 @@ impl Reader for SqlStore {
         window: Window,
         limit: u32,
     ) -> Result<Lookup<MessagePage>> {
-        let chat = tenant.app().chat(chat);
-        let mut tx = self.begin_read().await?;
-        let found = match tx.fetch_optional(chat_state_sql(), chat).await? {
-            None => Lookup::Absent,
-            Some(row) => match ColumnReader::over(&row).state_of_chat()? {
-                State::Deleted => Lookup::Deleted,
-                State::Live => Lookup::Live(page_of_messages(&mut tx, chat, window, limit).await?),
-            },
-        };
-        tx.rollback().await;
-        // Its connection is free before another one is needed.
-        drop(tx);
-        match found {
-            Lookup::Absent => self.chat_without_row(chat).await,
-            found => Ok(found),
-        }
+        self.read_page(tenant.app().chat(chat), None, window, limit)
+            .await
+    }
+
+    async fn replies(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        reply_to: Number,
+        window: Window,
+        limit: u32,
+    ) -> Result<Lookup<MessagePage>> {
+        self.read_page(tenant.app().chat(chat), Some(reply_to), window, limit)
+            .await
     }
 
     async fn messages_by_key(&self, tenant: TenantId, keys: &[MessageKey]) -> Result<Vec<Message>> {
@@ -180,7 +178,10 @@ impl Reader for SqlStore {
         let found = self
             .messages_with_keys(&sql, &own, |row| Ok(row.message_row()?.into_live()))
             .await?;
-        Ok(found.into_iter().flatten().collect())
+        let mut found: Vec<Message> = found.into_iter().flatten().collect();
+        self.fill_counts(tenant.app(), found.iter_mut().collect())
+            .await?;
+        Ok(found)
     }
 
     async fn message_by_uid(&self, tenant: TenantId, uid: Uid) -> Result<Option<StoredRequest>> {
@@ -331,6 +332,32 @@ impl SqlStore {
         Ok(found)
     }
 
+    async fn read_page(
+        &self,
+        chat: ChatKey,
+        reply_to: Option<Number>,
+        window: Window,
+        limit: u32,
+    ) -> Result<Lookup<MessagePage>> {
+        let mut tx = self.begin_read().await?;
+        let found = match tx.fetch_optional(chat_state_sql(), chat).await? {
+            None => Lookup::Absent,
+            Some(row) => match ColumnReader::over(&row).state_of_chat()? {
+                State::Deleted => Lookup::Deleted,
+                State::Live => {
+                    Lookup::Live(page_of_messages(&mut tx, chat, reply_to, window, limit).await?)
+                }
+            },
+        };
+        tx.rollback().await;
+        // Its connection is free before another one is needed.
+        drop(tx);
+        match found {
+            Lookup::Absent => self.chat_without_row(chat).await,
+            found => Ok(found),
+        }
+    }
+
     /// The message as a reader sees it; `None` if there is no row, or only a stub.
     async fn visible_message(&self, key: MessageKey) -> Result<Option<Lookup<Message>>> {
         let sql = format!(
@@ -346,7 +373,9 @@ impl SqlStore {
         let mut row = ColumnReader::over(&row);
         let message = row.message_row()?;
         let chat = row.state_of_chat()?;
-        let live = message.into_live().filter(|_| chat == State::Live);
+        let mut live = message.into_live().filter(|_| chat == State::Live);
+        self.fill_counts(key.chat.app, live.iter_mut().collect())
+            .await?;
         Ok(Some(live.map_or(Lookup::Deleted, Lookup::Live)))
     }
 

@@ -1,5 +1,5 @@
 //! Deletes all rows of applications that were deleted a while ago, old keys that are not valid any
-//! more, and the results of conditions that were checked long ago.
+//! more, old results of conditions, and reactions that were removed long ago.
 //!
 //! Usually there is nothing to delete. That is found out before a write transaction, so that
 //! writers are not blocked.
@@ -12,12 +12,21 @@ use model::{AppId, Millis};
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 19] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 22] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
     ("messages", "app_id, chat_number, number"),
     ("activity", "app_id, chat_number"),
+    ("replies", "app_id, chat_number, reply_to, number"),
+    (
+        "reactions",
+        "app_id, chat_number, message_number, user, emoji",
+    ),
+    (
+        "message_counts",
+        "app_id, chat_number, message_number, emoji",
+    ),
     ("members", "app_id, user, chat_number"),
     ("profiles", "app_id, user"),
     ("preconditions", "app_id, chat_number, rev"),
@@ -30,7 +39,7 @@ pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 19] = [
     ("sequences", "app_id, kind, chat_number"),
     ("counts", "kind, app_id, chat_number"),
     ("purges", "app_id, chat_number"),
-    ("cleanups", "app_id, kind, chat_number"),
+    ("cleanups", "app_id, kind, chat_number, message_number"),
     ("count_ledger", "app_id, id"),
 ];
 
@@ -54,15 +63,18 @@ impl SqlStore {
         Ok(limit - left)
     }
 
-    /// Deletes up to `limit` rows: keys that were revoked or expired before `before`, and results
-    /// of conditions that were checked before it. Each column has its own statement, so that its
-    /// index is used.
+    /// See `Upkeep::remove_old`. Each column has its own statement, so that its index is used.
     pub(super) async fn remove_old_rows(&self, limit: u32, before: Millis) -> Result<u32> {
         let mut left = limit;
         for (table, key, time) in [
             ("api_keys", "app_id, key_id", "revoked_at"),
             ("api_keys", "app_id, key_id", "expires_at"),
             ("preconditions", "app_id, chat_number, rev", "checked_at"),
+            (
+                "reactions",
+                "app_id, chat_number, message_number, user, emoji",
+                "removed_at",
+            ),
         ] {
             let sql = format!("SELECT {key} FROM {table} WHERE {time} < ? ORDER BY {time} LIMIT ?");
             let rows = self.fetch_all(sql, (before, left)).await?;
@@ -70,12 +82,12 @@ impl SqlStore {
                 continue;
             }
             let sql = format!(
-                "DELETE FROM {table} WHERE {} = ?",
+                "DELETE FROM {table} WHERE {} = ? AND {time} < ?",
                 key.replace(",", " = ? AND")
             );
             self.write(async |tx| {
                 for row in &rows {
-                    tx.run(&sql, row.values().map_err(|_| damaged(table))?)
+                    tx.run(&sql, (row.values().map_err(|_| damaged(table))?, before))
                         .await?;
                 }
                 Ok(())

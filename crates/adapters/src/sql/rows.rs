@@ -56,6 +56,7 @@ pub(super) const MESSAGE_TEXTS: TextColumns =
     TextColumns(&[&["content", "metadata"], &FIXED_TEXTS]);
 const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
 pub(super) const MEMBER_TEXTS: TextColumns = TextColumns(&[&["user"]]);
+pub(super) const REACTION_TEXTS: TextColumns = TextColumns(&[&["user", "emoji"]]);
 pub(super) const PROFILE_TEXTS: TextColumns =
     TextColumns(&[&["user", "name", "image", "metadata"]]);
 

@@ -9,7 +9,9 @@ use super::gaps::{NumberRange, explain_all, present_sql};
 use super::keys::SCOPE_KEY;
 use super::list::keys_only;
 use super::reader::exact_sum;
-use super::rows::{CHAT_TEXTS, MEMBER_TEXTS, MESSAGE_TEXTS, PROFILE_TEXTS, TextColumns};
+use super::rows::{
+    CHAT_TEXTS, MEMBER_TEXTS, MESSAGE_TEXTS, PROFILE_TEXTS, REACTION_TEXTS, TextColumns,
+};
 use super::watermarks::set_marks;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
@@ -233,7 +235,15 @@ fn other_bytes(counted: CountKey) -> String {
     };
     match counted {
         CountKey::ChatsOf(_) => sum("profiles", PROFILE_TEXTS, ""),
-        CountKey::MessagesOf(_) => sum("members", MEMBER_TEXTS, " AND o.chat_number = ?"),
+        CountKey::MessagesOf(_) => {
+            let in_chat = " AND o.chat_number = ?";
+            sum("members", MEMBER_TEXTS, in_chat)
+                + &sum(
+                    "reactions",
+                    REACTION_TEXTS,
+                    &format!("{in_chat} AND o.state = {LIVE}"),
+                )
+        }
         CountKey::TotalOf(_) => String::new(),
     }
 }

@@ -1,12 +1,14 @@
 //! Reads a page of a chat's messages, and up to which number no message is missing
 //! (`complete_through`).
 
-use super::Tx;
-use super::decode::ColumnReader;
-use super::driver::Row;
+use super::bind::Bind;
+use super::decode::{ColumnReader, prefixed};
+use super::dialect::Dialect;
+use super::driver::{Parameters, Row};
 use super::keys::SCOPE_KEY;
 use super::list::{KeyedRow, ListQuery};
 use super::rows::MESSAGE_COLUMNS;
+use super::{Tx, message_counts};
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{ChatKey, Message, MessageKey, Number, Scope};
@@ -22,8 +24,41 @@ const MAX_PAGE_BYTES: usize = 1024 * 1024;
 /// Gaps read for one page. If there are more, `complete_through` may be lower than necessary.
 const MAX_GAPS: i64 = 1000;
 
-const ASCENDING: &str = "number > ? ORDER BY number";
-const DESCENDING: &str = "number < ? ORDER BY number DESC";
+/// Which rows a page is read from.
+struct Source {
+    /// It ends with a LIMIT. `values` is followed by the number at which the page starts.
+    from: String,
+    values: Parameters,
+}
+
+impl Source {
+    fn new(dialect: &Dialect, chat: ChatKey, reply_to: Option<Number>, window: Window) -> Self {
+        let (comparison, order) = match window {
+            Window::After(_) => (">", "ASC"),
+            Window::Before(_) => ("<", "DESC"),
+        };
+        let page_of = |table: &str| {
+            format!(
+                "{table}.app_id = ? AND {table}.chat_number = ? AND {table}.number {comparison} ? ORDER BY {table}.number {order} LIMIT ?"
+            )
+        };
+        match reply_to {
+            None => Self {
+                from: format!("FROM messages m WHERE {}", page_of("m")),
+                values: chat.parameters(),
+            },
+            Some(reply_to) => Self {
+                from: format!(
+                    "FROM replies r {} messages m ON m.app_id = r.app_id AND m.chat_number = r.chat_number \
+                     AND m.number = r.number WHERE r.reply_to = ? AND {}",
+                    dialect.join_in_order,
+                    page_of("r")
+                ),
+                values: (reply_to, chat).parameters(),
+            },
+        }
+    }
+}
 
 /// The rows that were read for a page, in the order in which they were read.
 #[derive(Default)]
@@ -43,20 +78,29 @@ impl PageRows {
     }
 }
 
-/// Reads a page of a live chat. `tx` reads one snapshot.
+/// Reads a page of a live chat, or of the replies to one of its messages. `tx` reads one snapshot.
 pub(super) async fn page_of_messages(
     tx: &mut Tx,
     chat: ChatKey,
+    reply_to: Option<Number>,
     window: Window,
     limit: u32,
 ) -> Result<MessagePage> {
-    let rows = match window {
-        Window::After(after) => read_rows(tx, chat, ASCENDING, after, limit).await?,
-        Window::Before(before) => {
-            let rows = read_rows(tx, chat, DESCENDING, before.get(), limit).await?;
-            rows.reversed()
-        }
+    let source = Source::new(tx.dialect(), chat, reply_to, window);
+    let mut rows = match window {
+        Window::After(after) => read_rows(tx, &source, after, limit).await?,
+        Window::Before(before) => read_rows(tx, &source, before.get(), limit)
+            .await?
+            .reversed(),
     };
+    message_counts::fill(tx.session(), chat.app, rows.live.iter_mut().collect()).await?;
+    if reply_to.is_some() {
+        return Ok(MessagePage {
+            data: rows.live,
+            next: rows.more_from.and_then(Number::new),
+            complete_through: window.start(),
+        });
+    }
     let start = match window {
         Window::After(after) => after,
         Window::Before(_) => rows.numbers.first().map_or(0, |first| first - 1),
@@ -77,20 +121,14 @@ pub(super) async fn page_of_messages(
     })
 }
 
-/// Up to `limit` live messages from `start` on, in the order of `condition`.
-async fn read_rows(
-    tx: &mut Tx,
-    chat: ChatKey,
-    condition: &str,
-    start: u64,
-    limit: u32,
-) -> Result<PageRows> {
+/// Up to `limit` live messages from `start` on, in the order of `source`.
+async fn read_rows(tx: &mut Tx, source: &Source, start: u64, limit: u32) -> Result<PageRows> {
     let mut rows = PageRows::default();
     let mut last_read = start;
     let mut bytes = 0;
     let size = limit.min(WINDOW_ROWS);
     for _ in 0..(MAX_ROWS_PER_MESSAGE * limit).div_ceil(size.max(1)) {
-        let window = window_rows(tx, chat, condition, last_read, size).await?;
+        let window = window_rows(tx, source, last_read, size).await?;
         let more = window.len() > size as usize;
         for (key, row) in window {
             if rows.live.len() == limit as usize || bytes >= MAX_PAGE_BYTES {
@@ -134,21 +172,18 @@ pub(super) fn count_fitting<'a>(messages: impl Iterator<Item = Option<&'a Messag
 /// One row more than `limit`, to see whether there are more.
 async fn window_rows(
     tx: &mut Tx,
-    chat: ChatKey,
-    condition: &str,
+    source: &Source,
     bound: u64,
     limit: u32,
 ) -> Result<Vec<KeyedRow<MessageKey, MessageRow>>> {
     let list = ListQuery {
-        keys: "app_id, chat_number, number",
-        columns: &MESSAGE_COLUMNS.join(", "),
+        keys: "m.app_id, m.chat_number, m.number",
+        columns: &prefixed("m", &MESSAGE_COLUMNS),
         key: |row| row.message_key(),
         row: |row| row.message_row(),
     };
-    let from =
-        format!("FROM messages WHERE app_id = ? AND chat_number = ? AND {condition} LIMIT ?");
-    let values = (chat, bound, i64::from(limit) + 1);
-    tx.list(&list, &from, values).await
+    let values = (&source.values, bound, i64::from(limit) + 1);
+    tx.list(&list, &source.from, values).await
 }
 
 /// The gaps in `(lo, hi]`: first and last number, in ascending order.

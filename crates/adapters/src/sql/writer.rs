@@ -14,11 +14,11 @@ use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
 use super::watermarks::explained;
-use super::{SqlStore, Tx, activity, purge_cursors};
+use super::{SqlStore, Tx, activity, cleanups, message_counts, purge_cursors, reactions};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{
-    ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition,
+    ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition, Reply,
 };
 use model::{AppId, Change, MessageKey, Partitions, Scope, State, Subject, clock};
 use ports::{Planner, Writer};
@@ -95,6 +95,7 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     for (condition, values) in by_uids(keys.uids.iter().copied()) {
         read_messages(tx, by_uid, &condition, &mut existing, values).await?;
     }
+    reactions::read(tx, &keys.reactions, &mut existing).await?;
     // These rows are never changed, so they need no lock. If another writer adds one now, this plan
     // conflicts.
     for chunk in select_chunks(keys.preconditions.iter().copied()) {
@@ -204,6 +205,11 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         new_members,
         new_messages,
         changed_messages,
+        new_reactions,
+        changed_reactions,
+        new_replies,
+        deleted_replies,
+        message_counts,
         activity,
         ledger,
         preconditions,
@@ -237,6 +243,15 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         )
         .await?;
     }
+    reactions::write(tx, new_reactions, changed_reactions).await?;
+    write_replies(tx, new_replies, deleted_replies).await?;
+    message_counts::add(tx, message_counts).await?;
+    let messages = new_messages.iter().chain(changed_messages);
+    let deleted = messages
+        .filter(|row| row.state == State::Deleted)
+        .map(|row| row.key)
+        .collect();
+    cleanups::add_messages(tx, deleted).await?;
     for chunk in insert_chunks(preconditions, |_| 40) {
         let columns = ["app_id", "chat_number", "rev", "held", "checked_at"];
         let sql = insert("preconditions", &columns, chunk.len());
@@ -260,6 +275,19 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         .iter()
         .map(|(chat, member)| (*chat, member, since[&chat.app]));
     members::insert_members(tx, &rows.collect::<Vec<_>>()).await
+}
+
+async fn write_replies(tx: &mut Tx, new: &[Reply], deleted: &[Reply]) -> Result<()> {
+    for chunk in insert_chunks(new, |_| 32) {
+        let columns = ["app_id", "chat_number", "reply_to", "number"];
+        tx.run(insert("replies", &columns, chunk.len()), chunk)
+            .await?;
+    }
+    for reply in deleted {
+        let sql = "DELETE FROM replies WHERE app_id = ? AND chat_number = ? AND reply_to = ? AND number = ?";
+        tx.run(sql, reply).await?;
+    }
+    Ok(())
 }
 
 /// The position of the last new member among changes that end at `end`. The first members of a chat
@@ -306,6 +334,12 @@ pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<
         tx.run(sql, chunk).await?;
     }
     Ok(())
+}
+
+impl Bind for Reply {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.to, self.number).bind_to(parameters)
+    }
 }
 
 impl Bind for LedgerEntry {

@@ -35,9 +35,7 @@ impl Event {
     pub(super) fn new(id: EventId, kind: ChangeKind, object: Arc<EventObject>) -> Self {
         let kind = match object.object {
             ChangedObject::Deleted(_) => ChangeKind::Deleted,
-            ChangedObject::Chat(_) | ChangedObject::Message(_) | ChangedObject::Member { .. } => {
-                kind
-            }
+            _ => kind,
         };
         Self {
             id,
@@ -197,7 +195,11 @@ async fn read_objects(
         return Ok(Some(Vec::new()));
     };
     let changes: Vec<Change> = logged.iter().map(|logged| logged.change.clone()).collect();
-    let ChangedObjects { objects, profiles } = log.changed_objects(app, &changes).await?;
+    let ChangedObjects {
+        objects,
+        profiles,
+        reaction_counts,
+    } = log.changed_objects(app, &changes).await?;
     let objects: HashMap<(Number, Option<Number>), Arc<EventObject>> = objects
         .into_iter()
         .filter_map(|object| Some((object.numbers()?, EventObject::new(object, &profiles))))
@@ -212,6 +214,19 @@ async fn read_objects(
         let object = match subject {
             Subject::Chat => Arc::clone(objects.get(&(chat, None))?),
             Subject::Message(number) => Arc::clone(objects.get(&(chat, Some(number)))?),
+            Subject::Reaction(message, reaction) => {
+                let key = (app.chat(chat).message(message), reaction.emoji.clone());
+                let count = reaction_counts.get(&key).copied().unwrap_or(0);
+                EventObject::new(
+                    ChangedObject::Reaction {
+                        chat,
+                        message,
+                        reaction,
+                        count,
+                    },
+                    &profiles,
+                )
+            }
             Subject::Member(member) => {
                 EventObject::new(ChangedObject::Member { chat, member }, &profiles)
             }

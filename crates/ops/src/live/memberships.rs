@@ -140,7 +140,16 @@ impl Memberships {
     /// Removes from selected events what the user may not know about others.
     pub(super) fn mask(&self, events: &mut [Event]) {
         for event in events {
-            event.is_masked = event.member().is_some() && !self.is_about_user(event);
+            event.is_masked = match &event.object.object {
+                ChangedObject::Member { member, .. } => member.user != self.user,
+                ChangedObject::Reaction { chat, reaction, .. } => {
+                    reaction.user != self.user
+                        && !self.membership(*chat).is_some_and(Membership::sees_members)
+                }
+                ChangedObject::Chat(_) | ChangedObject::Message(_) | ChangedObject::Deleted(_) => {
+                    false
+                }
+            };
         }
     }
 

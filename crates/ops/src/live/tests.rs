@@ -10,8 +10,8 @@ use futures::future::join_all;
 use model::error::{Error, Result};
 use model::{
     AppId, Change, ChangeKind, ChangedObject, Content, ContentRevs, DeletedObject, EventId,
-    FieldRevs, FixedFields, LoggedChange, Member, MemberEdit, Membership, Message, Millis, Number,
-    Page, Profiles, Rev, Signal, SignalKind, Subject, TenantId, Uid, User,
+    FieldRevs, FixedFields, LoggedChange, Member, MemberEdit, Membership, Message, MessageCounts,
+    Millis, Number, Page, Profiles, Rev, Signal, SignalKind, Subject, TenantId, Uid, User,
 };
 use ports::{
     ChangeLog, ChangeNotifier, ChangedObjects, MemberCheck, MemberLimits, Members, Notification,
@@ -42,6 +42,7 @@ fn message(n: u64, text: &str) -> ChangedObject {
         content: Content::parse(text).unwrap(),
         metadata: None,
         fixed: FixedFields::default(),
+        counts: MessageCounts::default(),
         rev: Rev::CREATED,
         field_revs: FieldRevs::default(),
         content_revs: ContentRevs::default(),

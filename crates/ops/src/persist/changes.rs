@@ -7,8 +7,7 @@ use model::rows::{ExistingRows, Plan};
 use model::{AppId, Change, ChangeKind, ChangedMember, ChatKey, MessageKey, State, Subject, Uid};
 use std::collections::BTreeMap;
 
-/// The changes of each application: those of chats, of members, and of messages, each in the order
-/// of their numbers.
+/// The changes of each application: those of chats, of members, of messages and of reactions.
 pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<AppId, Vec<Change>> {
     let mut chats: BTreeMap<ChatKey, ChangeKind> = BTreeMap::new();
     for row in plan.new_chats.iter().chain(&plan.changed_chats) {
@@ -54,6 +53,23 @@ pub(super) fn changes_to_log(existing: &ExistingRows, plan: &Plan) -> BTreeMap<A
             kind,
             chat: key.chat.number,
             subject: Subject::Message(key.number),
+        });
+    }
+    for (key, row) in plan.new_reactions.iter().chain(&plan.changed_reactions) {
+        let old = existing
+            .reactions
+            .get(key)
+            .map_or(State::Deleted, |old| old.state());
+        let kind = match (old, row.state()) {
+            (State::Deleted, State::Live) => ChangeKind::Created,
+            (State::Live, State::Deleted) => ChangeKind::Deleted,
+            _ => continue,
+        };
+        let (MessageKey { chat, number }, reaction) = key.clone();
+        changes.entry(chat.app).or_default().push(Change {
+            kind,
+            chat: chat.number,
+            subject: Subject::Reaction(number, reaction),
         });
     }
     changes

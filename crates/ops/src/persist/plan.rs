@@ -1,17 +1,17 @@
 //! Decides how commands change the existing rows. The result is a `Plan`.
 
-use super::changes::changes_to_log;
+use super::writes::Writes;
 use crate::requests::edited_revs;
 use model::command::{
     Command, CreateChat, CreateMessage, DeleteChat, DeleteMessage, EditChat, EditMessage,
+    SetReaction,
 };
 use model::rows::{
-    Activity, ChatRow, CommandOutcome, Count, CountKey, ExistingRows, Keys, LedgerEntry,
-    MessageRow, Plan, Precondition, RowToIndex,
+    ChatRow, CommandOutcome, ExistingRows, Keys, MessageRow, Plan, Precondition, RowToIndex,
 };
 use model::{
-    AppId, ChatKey, Content, ContentRevs, ExternalKey, Member, Message, MessageKey, Metadata,
-    Millis, Rev, Role, State, Uid, User,
+    AppId, ChatKey, Content, ContentRevs, ExternalKey, Message, MessageKey, Metadata, Millis,
+    ReactionKey, ReactionRow, Rev, Role, State, Uid, User,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -49,6 +49,11 @@ fn keys_of(commands: &[Command], are_new: bool) -> Keys {
             | Command::DeleteMessage(DeleteMessage { key, .. }) => {
                 keys.parents.insert(key.chat);
                 keys.messages.insert(*key);
+            }
+            Command::SetReaction(set) => {
+                keys.parents.insert(set.key.chat);
+                keys.messages.insert(set.key);
+                keys.reactions.insert((set.key, set.reaction.clone()));
             }
             Command::CreateChat(create) => {
                 keys.chats.insert(create.key);
@@ -96,6 +101,7 @@ struct WorkingCopy<'a> {
     chats: BTreeMap<ChatKey, ChatRow>,
     new_members: BTreeMap<(ChatKey, User), Role>,
     messages: BTreeMap<MessageKey, MessageRow>,
+    reactions: BTreeMap<ReactionKey, ReactionRow>,
     by_uid: HashMap<(AppId, Uid), MessageKey>,
     /// The conditions checked in this batch, and whether they held.
     preconditions: BTreeMap<(ChatKey, Rev), bool>,
@@ -115,6 +121,7 @@ impl<'a> WorkingCopy<'a> {
             chats: BTreeMap::new(),
             new_members: BTreeMap::new(),
             messages: BTreeMap::new(),
+            reactions: BTreeMap::new(),
             by_uid,
             preconditions: BTreeMap::new(),
             index: BTreeSet::new(),
@@ -139,6 +146,7 @@ impl<'a> WorkingCopy<'a> {
             Command::CreateMessage(create) => self.create_message(create),
             Command::EditMessage(edit) => self.edit_message(edit),
             Command::DeleteMessage(delete) => self.delete_message(delete),
+            Command::SetReaction(set) => self.set_reaction(set),
             Command::IndexRows(_) => CommandOutcome::Unchanged,
         }
     }
@@ -400,6 +408,31 @@ impl<'a> WorkingCopy<'a> {
         CommandOutcome::Applied
     }
 
+    fn set_reaction(&mut self, set: &SetReaction) -> CommandOutcome {
+        self.ensure_chat(set.key.chat, set.accepted_at);
+        let message = self.resolve(set.key);
+        match self.message(message) {
+            Some(row) if row.state == State::Deleted => return CommandOutcome::Unchanged,
+            Some(_) => {}
+            // Writers of the same reaction take turns by the lock of this row.
+            None => self.put_message(MessageRow::stub(message, set.accepted_at)),
+        }
+        let key = (message, set.reaction.clone());
+        let old = self.reactions.get(&key).or(self.before.reactions.get(&key));
+        if old.is_some_and(|old| old.rev >= set.rev) {
+            return CommandOutcome::Unchanged;
+        }
+        let removed_at = (set.state == State::Deleted).then_some(set.accepted_at);
+        self.reactions.insert(
+            key,
+            ReactionRow {
+                rev: set.rev,
+                removed_at,
+            },
+        );
+        CommandOutcome::Applied
+    }
+
     fn put_message(&mut self, row: MessageRow) {
         if row.uid.is_some() {
             self.index.insert(row.key);
@@ -418,6 +451,7 @@ impl<'a> WorkingCopy<'a> {
             chats,
             new_members,
             messages,
+            reactions,
             by_uid: _,
             preconditions,
             index: _,
@@ -430,69 +464,25 @@ impl<'a> WorkingCopy<'a> {
                 held,
                 checked_at: now,
             });
-        let mut plan = Plan {
+        let plan = Plan {
             outcomes,
             index,
             preconditions: preconditions.collect(),
             ..Plan::default()
         };
-        let mut changes: BTreeMap<CountKey, Count> = BTreeMap::new();
-        for (key, row) in chats {
-            let old = before.chats.get(&key);
-            *changes.entry(CountKey::ChatsOf(key.app)).or_default() +=
-                row.count() - old.map(ChatRow::count).unwrap_or_default();
-            if row.is_live() && old.is_none_or(|old| old.uid.is_none()) {
-                add_activity(&mut plan, key, 0, row.created_at);
-            }
-            match old {
-                None => plan.new_chats.push(row),
-                Some(old) if *old != row => plan.changed_chats.push(row),
-                Some(_) => {}
-            }
-        }
-        for ((chat, user), role) in new_members {
-            *changes.entry(CountKey::MessagesOf(chat)).or_default() +=
-                Count::of_bytes(Member::text_bytes(&user));
-            plan.new_members.push((
-                chat,
-                Member {
-                    user,
-                    role,
-                    read_through: 0,
-                    muted: false,
-                },
-            ));
-        }
-        for (key, row) in messages {
-            let old = before.messages.get(&key);
-            *changes.entry(CountKey::MessagesOf(key.chat)).or_default() +=
-                row.count() - old.map(MessageRow::count).unwrap_or_default();
-            if row.uid.is_some() && old.is_none_or(|old| old.uid.is_none()) {
-                add_activity(&mut plan, key.chat, key.number.get(), row.created_at);
-            }
-            match old {
-                None => plan.new_messages.push(row),
-                Some(old) if *old != row => plan.changed_messages.push(row),
-                Some(_) => {}
-            }
-        }
-        plan.ledger = changes
+        let mut writes = Writes::new(before, plan);
+        chats.into_values().for_each(|row| writes.add_chat(row));
+        new_members
             .into_iter()
-            .filter(|(_, change)| *change != Count::default())
-            .map(|(counted, change)| LedgerEntry { counted, change })
-            .collect();
-        plan.changes = changes_to_log(before, &plan);
-        plan
+            .for_each(|(key, role)| writes.add_member(key, role));
+        messages
+            .into_values()
+            .for_each(|row| writes.add_message(row));
+        reactions
+            .into_iter()
+            .for_each(|(key, row)| writes.add_reaction(key, row));
+        writes.into_plan()
     }
-}
-
-fn add_activity(plan: &mut Plan, chat: ChatKey, last_number: u64, active_at: Millis) {
-    let new = Activity {
-        last_number,
-        active_at,
-    };
-    let activity = plan.activity.entry(chat).or_insert(new);
-    *activity = activity.merged(new);
 }
 
 /// Sets a field only if `rev` is higher than the field's own revision. A deleted row keeps only the

@@ -129,6 +129,7 @@ pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
     let keys = Keys {
         external_keys: [].into(),
         members: [].into(),
+        reactions: [].into(),
         apps: [tenant.app(), AppId::from_random(rand::random())].into(),
         chats: [tenant.chat(2), tenant.chat(3)].into(),
         parents: [tenant.chat(1), tenant.chat(4)].into(),

@@ -110,6 +110,7 @@ async fn check_privileges(stores: [SqlStore; 3]) {
         applications: api.clone(),
         records: api.clone(),
         members: api.clone(),
+        reactions: api.clone(),
         inboxes: api.clone(),
         profiles: api.clone(),
         reader: api.clone(),

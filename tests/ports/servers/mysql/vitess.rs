@@ -32,6 +32,7 @@ const ON_ALL_SHARDS: &[&str] = &[
     "FROM cleanups WHERE due_at <= ?",
     "WHERE a.state = 1",
     "FROM preconditions WHERE checked_at < ?",
+    "FROM reactions WHERE removed_at < ?",
     "FROM api_keys WHERE expires_at < ?",
     "FROM api_keys WHERE revoked_at < ?",
     "WHERE n.noted_at < ?",
