@@ -240,7 +240,8 @@ CREATE TABLE IF NOT EXISTS changes (
 ) ENGINE = InnoDB;
 
 -- Where the changes of an application are sent. last and mark: the last change that the receiver has accepted. lease rises with
--- each write of the row; until leased_until, only the worker that has set it sends.
+-- each write of the row; until leased_until, only the worker that has set it sends. events: names with spaces between them, or NULL
+-- for all. With unread_after_seconds, last is where a step begins, and sent_through the position up to which that is sent.
 CREATE TABLE IF NOT EXISTS webhooks (
     uid BINARY(16) NOT NULL PRIMARY KEY,
     app_id BIGINT NOT NULL,
@@ -248,8 +249,11 @@ CREATE TABLE IF NOT EXISTS webhooks (
     secret BINARY(32) NOT NULL,
     old_secret BINARY(32),
     old_secret_until BIGINT NOT NULL,
+    events VARCHAR(500) CHARACTER SET ascii COLLATE ascii_bin,
+    unread_after_seconds BIGINT,
     last BIGINT NOT NULL,
     mark BIGINT NOT NULL,
+    sent_through BIGINT NOT NULL,
     enabled SMALLINT NOT NULL,
     test_requested SMALLINT NOT NULL,
     failures BIGINT NOT NULL,

@@ -235,7 +235,8 @@ CREATE TABLE changes (
 CREATE INDEX changes_by_time ON changes (noted_at);
 
 -- Where the changes of an application are sent. last and mark: the last change that the receiver has accepted. lease rises with
--- each write of the row; until leased_until, only the worker that has set it sends.
+-- each write of the row; until leased_until, only the worker that has set it sends. events: names with spaces between them, or NULL
+-- for all. With unread_after_seconds, last is where a step begins, and sent_through the position up to which that is sent.
 CREATE TABLE webhooks (
     uid BLOB NOT NULL PRIMARY KEY,
     app_id INTEGER NOT NULL,
@@ -243,8 +244,11 @@ CREATE TABLE webhooks (
     secret BLOB NOT NULL,
     old_secret BLOB,
     old_secret_until INTEGER NOT NULL,
+    events TEXT,
+    unread_after_seconds INTEGER,
     last INTEGER NOT NULL,
     mark INTEGER NOT NULL,
+    sent_through INTEGER NOT NULL,
     enabled INTEGER NOT NULL,
     test_requested INTEGER NOT NULL,
     failures INTEGER NOT NULL,

@@ -133,7 +133,10 @@ async fn pages_contain_each_change_once_as_the_objects_are_now() {
     let (changed, next) = all_events(&system, &events_path, &next).await;
     let shown = system.get(&kept).await.expect(200);
     let gone = json!({ "number": 2, "id": created[2].1["id"], "chat_number": 1, "rev": 2 });
-    let expected = [("message.edited", shown.body), ("message.deleted", gone)];
+    let expected = [
+        ("message.edited", with_no_users(shown.body)),
+        ("message.deleted", gone),
+    ];
     assert_eq!(
         changed,
         expected.map(|(name, object)| (name.to_owned(), object))

@@ -27,6 +27,8 @@ async fn a_webhook_can_be_created_shown_changed_and_deleted() {
     let expected = json!({
         "id": created.body["id"],
         "url": URL,
+        "events": null,
+        "unread_after_seconds": null,
         "enabled": true,
         "last_success_at": null,
         "failing_since": null,
@@ -119,4 +121,44 @@ async fn a_tenant_cannot_use_the_webhooks_of_another() {
         shown.send().await.expect(200).body["enabled"],
         Value::Bool(true)
     );
+}
+
+#[tokio::test]
+async fn a_webhook_gets_either_changes_or_unread_messages() {
+    let system = start_system().await;
+    let webhooks = format!("{}/webhooks", system.create_application().await);
+    let body = json!({ "url": "https://example.com/", "events": ["member.left", "chat.created"] });
+    let webhook = system.create(&webhooks, body).await;
+    for (edit, expected) in [
+        (
+            json!({ "unread_after_seconds": null }),
+            Some(json!([["chat.created", "member.left"], null])),
+        ),
+        (json!({ "unread_after_seconds": 60 }), None),
+        (json!({ "events": ["message.unread"] }), None),
+        (json!({ "events": ["message.sent"] }), None),
+        (json!({ "events": [] }), None),
+        (
+            json!({ "events": null, "unread_after_seconds": 60 }),
+            Some(json!([["message.unread"], 60])),
+        ),
+        (
+            json!({ "events": ["message.unread"], "unread_after_seconds": 5 }),
+            Some(json!([["message.unread"], 5])),
+        ),
+        (
+            json!({ "unread_after_seconds": null }),
+            Some(json!([null, null])),
+        ),
+    ] {
+        let response = system.patch(&webhook, edit).await;
+        let shown = json!([
+            response.body["events"],
+            response.body["unread_after_seconds"]
+        ]);
+        match expected {
+            Some(expected) => assert_eq!(shown, expected),
+            None => drop(response.expect_invalid(&["events"])),
+        }
+    }
 }

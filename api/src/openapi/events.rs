@@ -55,6 +55,12 @@ const CHANGES: [Kind; 11] = [
         "A reaction was removed.",
     ),
 ];
+/// Only for webhooks.
+const UNREAD: [Kind; 1] = [(
+    "message.unread",
+    "UnreadMessage",
+    "Members have not read a message after `unread_after_seconds`.",
+)];
 /// Only in streams.
 const POSITIONS: [Kind; 2] = [
     (
@@ -80,7 +86,7 @@ const SIGNALS: [Kind; 2] = [
 
 pub(super) fn add_schemas(schemas: &mut Map<String, Value>) {
     let all = [&CHANGES[..], &POSITIONS, &SIGNALS].concat();
-    for kind @ (name, data, about) in &all {
+    for kind @ (name, data, about) in all.iter().chain(&UNREAD) {
         let mut properties = json!({
             "id": { "type": "string", "description": "Identifies the event in `after` and `Last-Event-ID`." },
             "event": { "type": "string", "enum": [name] },
@@ -95,6 +101,13 @@ pub(super) fn add_schemas(schemas: &mut Map<String, Value>) {
     let in_stream = "The fields of one server-sent event. Its `data` is sent as JSON.";
     schemas.extend([
         ("Event".into(), one_of(&CHANGES, "A change.")),
+        (
+            "WebhookEvent".into(),
+            one_of(
+                &[&CHANGES[..], &UNREAD].concat(),
+                "A change, or `message.unread`.",
+            ),
+        ),
         ("StreamEvent".into(), one_of(&all, in_stream)),
         (
             "NoData".into(),
@@ -136,7 +149,7 @@ fn webhook_request() -> Value {
                 "description": "`reset`: some events are lost for this receiver. `data` is empty unless the type is `events`.",
             },
             "timestamp": { "type": "string", "format": "date-time" },
-            "data": { "type": "array", "items": reference("schemas", "Event") },
+            "data": { "type": "array", "items": reference("schemas", "WebhookEvent") },
             "next": { "type": "string", "description": "The id up to which the receiver then knows everything." },
         },
     })
@@ -165,4 +178,16 @@ pub(super) fn webhooks() -> Value {
             "default": { "description": "The events are sent again later." },
         },
     }}})
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_name_of_an_event_is_described() {
+        let kinds = super::CHANGES.iter().chain(&super::UNREAD);
+        assert_eq!(
+            Vec::from_iter(kinds.map(|kind| kind.0)),
+            model::EventName::ALL
+        );
+    }
 }

@@ -4,7 +4,7 @@ use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::{NoBody, ParsedBody};
-use crate::request::fields::{Field, Fields, RequestBody};
+use crate::request::fields::{Field, Fields, RequestBody, array, whole_number};
 use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
 use crate::request::path::SentWebhookId;
 use crate::request::query::NoQuery;
@@ -13,9 +13,10 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use model::{InvalidValue, WebhookUrl};
+use model::{EventName, InvalidValue, Subscription, SubscriptionEdit, WebhookUrl};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use wire::{List, Webhook, WebhookWithSecret};
 
@@ -30,6 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 struct NewWebhook {
     url: Option<WebhookUrl>,
+    subscription: SubscriptionEdit,
 }
 
 impl RequestBody for NewWebhook {
@@ -39,6 +41,10 @@ impl RequestBody for NewWebhook {
     fn read(fields: &mut Fields<'_>) -> Self {
         Self {
             url: fields.required("url"),
+            subscription: subscription(
+                Some(fields.optional("events")),
+                Some(fields.optional("unread_after_seconds")),
+            ),
         }
     }
 }
@@ -46,6 +52,7 @@ impl RequestBody for NewWebhook {
 struct WebhookEdit {
     url: Option<WebhookUrl>,
     enabled: Option<bool>,
+    subscription: SubscriptionEdit,
 }
 
 impl RequestBody for WebhookEdit {
@@ -56,7 +63,70 @@ impl RequestBody for WebhookEdit {
         Self {
             url: fields.change("url"),
             enabled: fields.change("enabled"),
+            subscription: subscription(
+                fields.change("events"),
+                fields.change("unread_after_seconds"),
+            ),
         }
+    }
+}
+
+fn subscription(
+    events: Option<Option<EventNames>>,
+    delay: Option<Option<UnreadDelay>>,
+) -> SubscriptionEdit {
+    SubscriptionEdit {
+        events: events.map(|events| events.map(|it| it.0)),
+        unread_after_seconds: delay.map(|delay| delay.map(|it| it.0)),
+    }
+}
+
+struct EventNames(BTreeSet<EventName>);
+
+impl Field for EventNames {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let fix = format!(
+            "send null for all changes, or an array with some of: {}",
+            EventName::ALL.join(", ")
+        );
+        let name = |(place, item): (u32, &RawValue)| {
+            let name = String::from_json(item)
+                .ok()
+                .and_then(|name| name.parse().ok());
+            name.ok_or_else(|| {
+                InvalidValue::new(format!("item {place} is not the name of an event"), &fix)
+            })
+        };
+        let names: BTreeSet<EventName> = (1..)
+            .zip(array(value, &fix)?)
+            .map(name)
+            .collect::<Result<_, _>>()?;
+        if names.is_empty() {
+            return Err(InvalidValue::new("is empty", fix));
+        }
+        Ok(Self(names))
+    }
+
+    fn schema() -> Value {
+        json!({
+            "type": "array", "minItems": 1, "items": { "type": "string", "enum": EventName::ALL },
+            "description": "Only these events are sent. Null: all changes.",
+        })
+    }
+}
+
+/// In seconds.
+struct UnreadDelay(u32);
+
+impl Field for UnreadDelay {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let seconds = whole_number(value, 1..=Subscription::MAX_UNREAD_AFTER_SECONDS.into())?;
+        Ok(Self(seconds.try_into().expect("it is in the range")))
+    }
+
+    fn schema() -> Value {
+        let about = "The webhook then gets only `message.unread`, for messages that members have not read after this time.";
+        json!({ "type": "integer", "minimum": 1, "maximum": Subscription::MAX_UNREAD_AFTER_SECONDS, "description": about })
     }
 }
 
@@ -73,8 +143,8 @@ impl Field for WebhookUrl {
 
 /// Create a webhook.
 ///
-/// Every change from now on is sent to its URL, in order. The secret is shown only in this response. An application can have 10
-/// webhooks.
+/// Every change from now on is sent to its URL, in order, unless `events` or `unread_after_seconds` selects others. The secret is
+/// shown only in this response. An application can have 10 webhooks.
 #[utoipa::path(
     post,
     path = "/applications/{token}/webhooks",
@@ -89,7 +159,10 @@ async fn create_webhook(
 ) -> Result<Response, HttpProblem> {
     let url = new.url.expect("a body without a valid URL is refused");
     check_host(&api, &url)?;
-    let created = api.ops.create_webhook(tenant.id, tenant.key, url).await?;
+    let created = api
+        .ops
+        .create_webhook(tenant.id, tenant.key, url, new.subscription)
+        .await?;
     let location = format!("{}/{}", tenant.uri.path(), created.0.id);
     let mut response = json(StatusCode::CREATED, &WebhookWithSecret::from(created));
     set_location(&mut response, &location, false);
@@ -152,14 +225,18 @@ async fn change_webhook(
     SentWebhookId(id): SentWebhookId,
     _: NoQuery,
     _: AlreadyIdempotent,
-    ParsedBody(WebhookEdit { url, enabled }): ParsedBody<WebhookEdit>,
+    ParsedBody(WebhookEdit {
+        url,
+        enabled,
+        subscription,
+    }): ParsedBody<WebhookEdit>,
 ) -> Result<Response, HttpProblem> {
     if let Some(url) = &url {
         check_host(&api, url)?;
     }
     let webhook = api
         .ops
-        .edit_webhook(tenant.id, tenant.key, &id, url, enabled)
+        .edit_webhook(tenant.id, tenant.key, &id, url, enabled, subscription)
         .await?;
     Ok(json(StatusCode::OK, &Webhook::from(webhook)))
 }

@@ -26,6 +26,7 @@ mod inbox;
 mod journal_cursor;
 mod journaled;
 mod keys;
+mod ledger;
 mod limits;
 mod list;
 mod members;

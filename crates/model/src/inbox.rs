@@ -61,3 +61,20 @@ impl ChatOrder {
         }
     }
 }
+
+/// What decides which members of a chat have unread messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnreadInChat {
+    /// The members who have not muted the chat, each with the read position.
+    pub members: Vec<(User, u64)>,
+    /// The live messages above the lowest of these positions, newest first.
+    pub messages: Vec<MessageHead>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageHead {
+    pub number: Number,
+    pub author: Option<User>,
+    /// It was sent with an earlier `created_at`.
+    pub is_imported: bool,
+}

@@ -8,6 +8,7 @@ pub mod clock;
 pub mod command;
 pub mod endpoint;
 pub mod error;
+mod event_name;
 mod fixed_fields;
 mod ids;
 mod inbox;
@@ -33,12 +34,13 @@ pub use changes::{
     Change, ChangeKind, ChangedMember, ChangedObject, DeletedObject, EventId, LoggedChange, Signal,
     SignalKind, Subject,
 };
+pub use event_name::EventName;
 pub use fixed_fields::FixedFields;
 pub use ids::{
     AppId, ChatKey, ContentRevs, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis,
     Number, Rev, Scope, TenantId, Token, Uid, UserId,
 };
-pub use inbox::{ChatOrder, ChatPosition, MemberChat, Unread};
+pub use inbox::{ChatOrder, ChatPosition, MemberChat, MessageHead, Unread, UnreadInChat};
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{
@@ -47,8 +49,10 @@ pub use objects::{
 };
 pub use partitions::Partitions;
 pub use pools::PoolKind;
-pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionRow, ReactionsOfUser};
+pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionsOfUser};
 pub use system_id::SystemId;
 pub use text::{Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};
-pub use webhooks::{Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl};
+pub use webhooks::{
+    Subscription, SubscriptionEdit, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,
+};

@@ -1,8 +1,9 @@
 //! Reactions to messages.
 
-use crate::{InvalidValue, MessageKey, Millis, Number, Rev, State, User};
+use crate::{InvalidValue, MessageKey, Number, User};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::LazyLock;
 
 /// One emoji of <https://unicode.org/Public/emoji/latest/emoji-test.txt>, fully qualified. So it is
 /// the same with and without U+FE0F, and there are only some thousands.
@@ -12,7 +13,10 @@ pub struct Emoji(String);
 
 impl Emoji {
     pub fn parse(text: &str) -> Result<Self, InvalidValue> {
-        let known = emojis::get(&text.replace('\u{fe0f}', ""));
+        /// `emojis::get` confuses some skin tones in forms without U+FE0F.
+        static BY_PLAIN_FORM: LazyLock<HashMap<String, &str>> =
+            LazyLock::new(|| all_emoji().map(|it| (plain_form(it), it)).collect());
+        let known = BY_PLAIN_FORM.get(&plain_form(text));
         let invalid = || {
             InvalidValue::new(
                 "is not one emoji",
@@ -20,7 +24,7 @@ impl Emoji {
             )
         };
         known
-            .map(|emoji| Self(emoji.as_str().to_owned()))
+            .map(|emoji| Self((*emoji).to_owned()))
             .ok_or_else(invalid)
     }
 
@@ -31,6 +35,17 @@ impl Emoji {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+fn all_emoji() -> impl Iterator<Item = &'static str> {
+    let with_tones = |it: &'static emojis::Emoji| it.skin_tones().into_iter().flatten().chain([it]);
+    emojis::iter()
+        .flat_map(with_tones)
+        .map(emojis::Emoji::as_str)
+}
+
+fn plain_form(emoji: &str) -> String {
+    emoji.replace('\u{fe0f}', "")
 }
 
 /// Who has reacted to a message, and how. Lists are in this order.
@@ -49,20 +64,6 @@ impl Reaction {
 
 /// Identifies a reaction across all applications.
 pub type ReactionKey = (MessageKey, Reaction);
-
-/// What is stored about a reaction. The highest revision wins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReactionRow {
-    pub rev: Rev,
-    /// `None` while it is live.
-    pub removed_at: Option<Millis>,
-}
-
-impl ReactionRow {
-    pub fn state(self) -> State {
-        self.removed_at.map_or(State::Live, |_| State::Deleted)
-    }
-}
 
 /// The emoji with which one user has reacted to each of some messages.
 pub type ReactionsOfUser = BTreeMap<Number, Vec<Emoji>>;
@@ -85,14 +86,12 @@ mod tests {
 
     #[test]
     fn every_emoji_is_the_same_with_and_without_the_variation_selector() {
-        let with_tones =
-            emojis::iter().flat_map(|it| it.skin_tones().into_iter().flatten().chain([it]));
-        for emoji in with_tones.map(emojis::Emoji::as_str) {
+        for emoji in all_emoji() {
             // The size of its column.
             assert!(emoji.chars().count() <= 32);
             for form in [
                 emoji.to_owned(),
-                emoji.replace('\u{fe0f}', ""),
+                plain_form(emoji),
                 format!("{emoji}\u{fe0f}"),
             ] {
                 assert_eq!(Emoji::parse(&form), Ok(Emoji(emoji.to_owned())));

@@ -11,7 +11,7 @@
 use crate::{
     AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, Emoji, ExternalKey, FieldRevs,
     Fingerprint, FixedFields, Member, Message, MessageCounts, MessageKey, Metadata, Millis, Name,
-    Number, ReactionKey, ReactionRow, Rev, State, Uid, User, text_bytes,
+    Number, ReactionKey, Rev, State, Uid, User, text_bytes,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -157,7 +157,8 @@ impl MessageRow {
         }
     }
 
-    /// A live message as a reader sees it, but without its counts; `None` for stubs and deleted ones.
+    /// A live message as a reader sees it, but without its counts; `None` for stubs and deleted
+    /// ones.
     pub fn into_live(self) -> Option<Message> {
         let (field_revs, content_revs) = (self.field_revs(), self.content_revs());
         let (Some(uid), Some(content), State::Live) = (self.uid, self.content, self.state) else {
@@ -221,8 +222,8 @@ impl MessageRow {
     }
 }
 
-/// The rows that a batch of commands needs. Unless stated otherwise, they are locked before anything
-/// is decided. The sets are sorted, so that all writers lock in the same order.
+/// The rows that a batch of commands needs. Unless stated otherwise, they are locked before
+/// anything is decided. The sets are sorted, so that all writers lock in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keys {
     pub apps: BTreeSet<AppId>,
@@ -294,6 +295,20 @@ pub struct Plan {
     pub aliases: HashMap<MessageKey, Number>,
     /// The id by which the journal knows this transaction. It is written even if nothing else is.
     pub commit: Option<Uid>,
+}
+
+/// What is stored about a reaction. The highest revision wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReactionRow {
+    pub rev: Rev,
+    /// `None` while it is live.
+    pub removed_at: Option<Millis>,
+}
+
+impl ReactionRow {
+    pub fn state(self) -> State {
+        self.removed_at.map_or(State::Live, |_| State::Deleted)
+    }
 }
 
 /// A live message that replies to another one.

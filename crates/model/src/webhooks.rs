@@ -1,9 +1,10 @@
 //! Webhooks: the addresses to which the changes of an application are sent.
 
-use crate::{AllowedAddresses, EventId, InvalidValue, Millis, Network, Uid};
+use crate::{AllowedAddresses, EventId, EventName, InvalidValue, Millis, Network, Uid};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::SecretString;
+use std::collections::BTreeSet;
 use std::fmt;
 use url::Url;
 
@@ -11,9 +12,73 @@ use url::Url;
 pub struct Webhook {
     pub id: Uid,
     pub url: WebhookUrl,
+    pub subscription: Subscription,
     pub state: WebhookState,
     pub created_at: Millis,
     pub updated_at: Millis,
+}
+
+/// Which events a webhook gets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Subscription {
+    /// Every change, also of kinds that later versions add.
+    #[default]
+    All,
+    Events(BTreeSet<EventName>),
+    /// Only `message.unread`, for messages that are still unread after this time.
+    Unread {
+        after_seconds: u32,
+    },
+}
+
+/// `None` leaves a field unchanged, `Some(None)` clears it.
+#[derive(Clone, Debug, Default)]
+pub struct SubscriptionEdit {
+    pub events: Option<Option<BTreeSet<EventName>>>,
+    pub unread_after_seconds: Option<Option<u32>>,
+}
+
+impl Subscription {
+    pub const MAX_UNREAD_AFTER_SECONDS: u32 = 86_400;
+
+    pub fn includes(&self, name: EventName) -> bool {
+        match self {
+            Self::All => name != EventName::MessageUnread,
+            Self::Events(names) => names.contains(&name),
+            Self::Unread { .. } => name == EventName::MessageUnread,
+        }
+    }
+
+    /// The filter of changes, and the delay of `Unread`.
+    pub fn fields(&self) -> (Option<BTreeSet<EventName>>, Option<u32>) {
+        match self {
+            Self::All => (None, None),
+            Self::Events(names) => (Some(names.clone()), None),
+            Self::Unread { after_seconds } => (None, Some(*after_seconds)),
+        }
+    }
+
+    /// The error is about the field `events`.
+    pub fn edited(&self, edit: SubscriptionEdit) -> Result<Self, InvalidValue> {
+        let (events, after_seconds) = self.fields();
+        let only_unread = BTreeSet::from([EventName::MessageUnread]);
+        match (
+            edit.events.unwrap_or(events),
+            edit.unread_after_seconds.unwrap_or(after_seconds),
+        ) {
+            (None, None) => Ok(Self::All),
+            (Some(names), None) if names.is_disjoint(&only_unread) => Ok(Self::Events(names)),
+            (Some(_), None) => Err(InvalidValue::new(
+                "has 'message.unread', which needs a delay",
+                "send 'unread_after_seconds' instead, to a webhook of its own",
+            )),
+            (Some(names), Some(_)) if names != only_unread => Err(InvalidValue::new(
+                "cannot be combined with 'unread_after_seconds'",
+                "send null for one of the two, and create a second webhook for it",
+            )),
+            (_, Some(after_seconds)) => Ok(Self::Unread { after_seconds }),
+        }
+    }
 }
 
 /// What was sent to a webhook, and whether that works.
@@ -21,6 +86,9 @@ pub struct Webhook {
 pub struct WebhookState {
     /// The last change that the receiver has accepted.
     pub last: EventId,
+    /// With `Subscription::Unread`, `last` is where a step begins. This is the position up to which
+    /// that step is sent, or 0.
+    pub sent_through: u64,
     pub enabled: bool,
     /// The next request is a test.
     pub test_requested: bool,
@@ -40,6 +108,7 @@ pub struct WebhookState {
 pub enum WebhookChange {
     Url(WebhookUrl),
     Enabled(bool),
+    Subscription(Subscription),
     /// Requests are also signed with the old secret until this time.
     Secret {
         new: WebhookSecret,

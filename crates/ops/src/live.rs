@@ -15,7 +15,7 @@ mod signals;
 mod tests;
 mod window;
 
-pub(crate) use event::PageSize;
+pub(crate) use event::{EVENT_OVERHEAD_BYTES, PageSize};
 pub use event::{Event, EventObject};
 pub(crate) use hub::Hub;
 pub use listener::{Listener, Next};
@@ -23,7 +23,7 @@ pub(crate) use memberships::Memberships;
 
 use crate::budget::{none_if_zero, repeat_within};
 use model::error::Result;
-use model::{AppId, EventId, Millis};
+use model::{AppId, EventId, EventName, Millis, Subscription};
 use ports::retry::retry;
 use ports::{ChangeLog, Upkeep};
 use std::time::Duration;
@@ -33,32 +33,51 @@ const KEEP_CHANGES_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 /// Entries of the log removed in one transaction.
 const REMOVED_ENTRIES: u32 = 1_000;
 
+/// Changes read at a time for a webhook that gets only some of them.
+const FILTERED_CHANGES: usize = 1_000;
+
 /// Events that a webhook gets at once.
 pub(crate) struct EventPage {
-    pub(crate) events: Vec<Event>,
+    pub(crate) events: Vec<wire::Event>,
     /// The change up to which nothing is missing.
     pub(crate) last: EventId,
     /// Others did not fit.
     pub(crate) is_full: bool,
 }
 
-/// The next events after the change `id`, as many as `size` allows. `None`: the change `id` is not
-/// in the log.
+/// The next events of a subscription after the change `id`, as many as `size` allows. `None`: the
+/// change `id` is not in the log.
 pub(crate) async fn events_after(
     log: &dyn ChangeLog,
     app: AppId,
     id: EventId,
+    subscription: &Subscription,
     size: PageSize,
 ) -> Result<Option<EventPage>> {
-    let Some(logged) = log.changes_after(app, id, size.events).await? else {
+    let limit = if *subscription == Subscription::All {
+        size.events
+    } else {
+        FILTERED_CHANGES
+    };
+    let Some(mut logged) = log.changes_after(app, id, limit).await? else {
         return Ok(None);
     };
-    let may_have_more = logged.len() == size.events;
+    let may_have_more = logged.len() == limit;
     let last = logged.last().map_or(id, |logged| logged.id);
+    logged.retain(|logged| subscription.includes(EventName::of_change(&logged.change)));
     let fitting = event::read_fitting(log, app, logged, last, size).await?;
+    // The event of an object that was deleted meanwhile has another name.
+    let is_wanted = |event: &&Event| {
+        subscription.includes(EventName::of_object(event.kind, &event.object.object))
+    };
     Ok(fitting.map(|fitting| EventPage {
         is_full: may_have_more || fitting.last != last,
-        events: fitting.events,
+        events: fitting
+            .events
+            .iter()
+            .filter(is_wanted)
+            .map(wire::Event::from)
+            .collect(),
         last: fitting.last,
     }))
 }

@@ -4,9 +4,11 @@
 //! the result (`send`). Every request has a lease of its own, so any number of workers can do this.
 //! `schedule` decides what follows a failure.
 
+mod next;
 mod schedule;
 mod send;
 mod signature;
+mod unread;
 
 pub use send::{Sent, WebhookSender};
 
@@ -14,8 +16,8 @@ use crate::Ops;
 use crate::state::after_commit;
 use model::error::{Error, Result};
 use model::{
-    InvalidValue, KeyId, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
-    WebhookUrl, clock,
+    InvalidValue, KeyId, Subscription, SubscriptionEdit, TenantId, Uid, Webhook, WebhookChange,
+    WebhookSecret, WebhookState, WebhookUrl, clock,
 };
 use ports::WebhookClient;
 use ports::retry::retry_conflicts;
@@ -34,6 +36,7 @@ impl Ops {
         tenant: TenantId,
         by: Option<KeyId>,
         url: WebhookUrl,
+        subscription: SubscriptionEdit,
     ) -> Result<(Webhook, SecretString)> {
         let now = clock::now();
         let last = self.ports.store.last_change(tenant.app()).await?;
@@ -41,8 +44,10 @@ impl Ops {
         let webhook = Webhook {
             id: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
             url,
+            subscription: edited(&Subscription::All, subscription)?,
             state: WebhookState {
                 last,
+                sent_through: 0,
                 enabled: true,
                 test_requested: false,
                 failures: 0,
@@ -86,10 +91,14 @@ impl Ops {
         id: &str,
         url: Option<WebhookUrl>,
         enabled: Option<bool>,
+        subscription: SubscriptionEdit,
     ) -> Result<Webhook> {
         let url = url.map(WebhookChange::Url);
         let enabled = enabled.map(WebhookChange::Enabled);
-        let changes: Vec<WebhookChange> = url.into_iter().chain(enabled).collect();
+        let old = self.webhook(tenant, id).await?.subscription;
+        let new = Some(edited(&old, subscription)?).filter(|new| *new != old);
+        let changes = [url, enabled, new.map(WebhookChange::Subscription)];
+        let changes: Vec<WebhookChange> = changes.into_iter().flatten().collect();
         self.change_webhook(tenant, by, id, &changes).await
     }
 
@@ -146,7 +155,11 @@ impl Ops {
 
     /// For a worker, which sends with `client`.
     pub fn webhook_sender(&self, client: Arc<dyn WebhookClient>) -> WebhookSender {
-        let (webhooks, log) = (self.ports.store.clone(), self.ports.store.clone());
-        WebhookSender::new(webhooks, log, client)
+        WebhookSender::new(self.ports.store.clone(), client)
     }
+}
+
+fn edited(old: &Subscription, edit: SubscriptionEdit) -> Result<Subscription> {
+    old.edited(edit)
+        .map_err(|invalid| Error::invalid("events", invalid))
 }

@@ -2,12 +2,15 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{ChatOrder, ChatPosition, MemberChat, Number, Page, TenantId, Unread, User};
+use model::{
+    ChatKey, ChatOrder, ChatPosition, MemberChat, Number, Page, TenantId, Unread, UnreadInChat,
+    User,
+};
 
 /// Among how many of the most active chats of a user the unread ones are looked for.
 pub const MAX_UNREAD_CHATS: u32 = 1_000;
 
-/// Each call reads one snapshot.
+/// Each call for a user reads one snapshot.
 #[async_trait]
 pub trait Inboxes: Send + Sync {
     /// A page of the live chats of a user. With `only_unread`, of those with unread messages.
@@ -28,4 +31,11 @@ pub trait Inboxes: Send + Sync {
     ) -> Result<Option<MemberChat>>;
     /// Without muted chats.
     async fn unread(&self, tenant: TenantId, user: &User) -> Result<Unread>;
+    /// Up to the message `through`. Empty if the chat has more than `max_members` members.
+    async fn unread_in_chat(
+        &self,
+        chat: ChatKey,
+        through: Number,
+        max_members: u32,
+    ) -> Result<UnreadInChat>;
 }

@@ -13,8 +13,8 @@ use model::{
 #[async_trait]
 pub trait Reader: Send + Sync {
     async fn chat(&self, tenant: TenantId, number: Number) -> Result<Lookup<Chat>>;
-    /// The number of the chat that has this key, or to which `Sequences::bind_external_key` has bound
-    /// it. A deleted chat has no key.
+    /// The number of the chat that has this key, or to which `Sequences::bind_external_key` has
+    /// bound it. A deleted chat has no key.
     async fn chat_by_external_key(
         &self,
         tenant: TenantId,

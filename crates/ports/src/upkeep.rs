@@ -20,14 +20,16 @@ pub trait Upkeep: Send + Sync {
     /// and live chats of deleted applications, up to `limit` rows in all. When `next` has no steps
     /// and this purges nothing, no work is left until the next `fold`.
     async fn purge(&self, next: &PurgeBatch, limit: u32, now: Millis) -> Result<Purged>;
-    /// Deletes about `limit` rows that belong to something deleted and are due at `now`: the members,
-    /// reactions and lists of replies of chats, and the reactions to messages. Returns how many; 0 when none was left.
+    /// Deletes about `limit` rows that belong to something deleted and are due at `now`: the
+    /// members, reactions and lists of replies of chats, and the reactions to messages. Returns how
+    /// many; 0 when none was left.
     async fn clean_up(&self, limit: u32, now: Millis) -> Result<u32>;
     /// Deletes up to `limit` rows of applications that were deleted before `before`, and returns
     /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;
     /// Deletes up to `limit` keys that were revoked or expired before `before`, and results of
-    /// conditions that were checked and reactions that were removed before it. Returns how many; 0 when none was left.
+    /// conditions that were checked and reactions that were removed before it. Returns how many; 0
+    /// when none was left.
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32>;
     /// Removes about `limit` entries from the logs of changes, each followed by one that was
     /// written before `before`, and returns how many; 0 when none was left. So the newest entry of

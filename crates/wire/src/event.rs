@@ -29,26 +29,6 @@ pub struct Event {
     pub data: Json,
 }
 
-pub fn event_name(kind: ChangeKind, object: &ChangedObject) -> &'static str {
-    let Some((_, message)) = object.numbers() else {
-        return match (object, kind) {
-            (ChangedObject::Reaction { .. }, ChangeKind::Deleted) => "reaction.removed",
-            (ChangedObject::Reaction { .. }, _) => "reaction.added",
-            (_, ChangeKind::Created) => "member.joined",
-            (_, ChangeKind::Edited) => "member.changed",
-            (_, ChangeKind::Deleted) => "member.left",
-        };
-    };
-    match (message, kind) {
-        (None, ChangeKind::Created) => "chat.created",
-        (None, ChangeKind::Edited) => "chat.edited",
-        (None, ChangeKind::Deleted) => "chat.deleted",
-        (Some(_), ChangeKind::Created) => "message.created",
-        (Some(_), ChangeKind::Edited) => "message.edited",
-        (Some(_), ChangeKind::Deleted) => "message.deleted",
-    }
-}
-
 /// The chat or message as it is now, or what else has changed. `users` has the profile of
 /// `ChangedObject::shown_user`. `is_masked`: without what only the backend and that user may see.
 pub fn event_data(kind: ChangeKind, object: &ChangedObject, users: Users, is_masked: bool) -> Json {

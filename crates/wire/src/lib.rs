@@ -37,7 +37,7 @@ pub use application::{
     RateLimit, Usage,
 };
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat};
-pub use event::{Event, EventPage, event_data, event_name, signal_event};
+pub use event::{Event, EventPage, event_data, signal_event};
 pub use gap::{Gap, GapCause};
 pub use inbox::{Inbox, MemberChat, MemberChatWithUsers, Unread};
 pub use json::Json;
@@ -56,4 +56,7 @@ pub use problem_type::ProblemType;
 pub use profile::{Profile, ProfileEdit, ShortProfile, Users};
 pub use reaction::{ChangedReaction, Reaction, ReactionCount, ReactionList};
 pub use search::{FoundMessage, SearchResult};
-pub use webhook::{Webhook, WebhookPayload, WebhookPayloadKind, WebhookWithSecret};
+pub use webhook::{
+    UnreadMessage, UnreadUser, Webhook, WebhookEdit, WebhookPayload, WebhookPayloadKind,
+    WebhookWithSecret,
+};

@@ -1,16 +1,21 @@
 //! Webhooks, and what is sent to them.
 
+use crate::MessageWithUsers;
 use crate::event::Event;
-use model::{Millis, WebhookState};
+use model::{EventName, Millis, WebhookState};
 use secrecy::{ExposeSecret, SecretString};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Webhook {
     #[cfg_attr(feature = "schema", schema(format = "uuid"))]
     pub id: String,
     pub url: String,
+    /// The events that it gets. Null: all changes.
+    pub events: Option<Vec<String>>,
+    /// If set, it gets only `message.unread`.
+    pub unread_after_seconds: Option<u32>,
     /// False: nothing is sent. A webhook is disabled when its receiver responds with 410, or when all requests of 5 days failed.
     pub enabled: bool,
     /// When the receiver last accepted a request.
@@ -35,12 +40,14 @@ impl From<model::Webhook> for Webhook {
         let model::Webhook {
             id,
             url,
+            subscription,
             state,
             created_at,
             updated_at,
         } = webhook;
         let WebhookState {
             last: _,
+            sent_through: _,
             enabled,
             test_requested: _,
             failures: _,
@@ -49,10 +56,14 @@ impl From<model::Webhook> for Webhook {
             last_success_at,
             last_error,
         } = state;
+        let (events, unread_after_seconds) = subscription.fields();
+        let events = events.or(unread_after_seconds.map(|_| [EventName::MessageUnread].into()));
         let next_attempt_at = Some(next_attempt_at).filter(|_| enabled && failing_since.is_some());
         Self {
             id: id.to_string(),
             url: url.as_str().to_owned(),
+            events: events.map(|names| names.iter().map(|name| name.as_str().to_owned()).collect()),
+            unread_after_seconds,
             enabled,
             last_success_at: last_success_at.map(Millis::to_rfc3339),
             failing_since: failing_since.map(Millis::to_rfc3339),
@@ -65,7 +76,7 @@ impl From<model::Webhook> for Webhook {
 }
 
 /// A webhook and its new secret, which is shown only once.
-#[derive(Serialize)]
+#[derive(Deserialize, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct WebhookWithSecret {
     #[serde(flatten)]
@@ -81,6 +92,39 @@ impl From<(model::Webhook, SecretString)> for WebhookWithSecret {
             secret: secret.expose_secret().to_owned(),
         }
     }
+}
+
+/// The request that creates or changes a webhook. `null` clears a field.
+#[derive(Debug, Default, Serialize)]
+pub struct WebhookEdit {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub enabled: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events: Option<Option<Vec<String>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unread_after_seconds: Option<Option<u32>>,
+}
+
+/// The newest message of a chat that members have not read in time.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct UnreadMessage {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub chat_number: u64,
+    pub message: MessageWithUsers,
+    /// Those who have not read it, or a message shortly before it.
+    pub users: Vec<UnreadUser>,
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct UnreadUser {
+    pub user: String,
+    /// The messages of others that this user has not read in the chat; 100 means 100 or more.
+    #[cfg_attr(feature = "schema", schema(maximum = 100))]
+    pub unread: u64,
 }
 
 /// The body of a request to a webhook.

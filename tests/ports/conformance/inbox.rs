@@ -3,7 +3,7 @@
 use super::fixture::{NOW, Store, Tenant, create_chat, create_message, delete_chat, number};
 use super::members::{join, mark_read, set, user};
 use model::command::{Command, CreateChat};
-use model::{Author, ChatOrder, MemberEdit, Unread};
+use model::{Author, ChatOrder, MemberEdit, MessageHead, Unread, UnreadInChat};
 
 fn message(tenant: &Tenant, (chat, number): (u64, u64), author: &str, after_ms: i64) -> Command {
     let mut create = create_message(tenant.message(chat, number), "text");
@@ -140,4 +140,48 @@ pub(crate) async fn an_entry_of_an_inbox_has_the_first_other_members(store: Stor
         ["ada", "cid", "dan"].map(user)
     );
     assert_eq!(entry(2).await, None);
+}
+
+pub(crate) async fn what_is_unread_in_a_chat_leaves_out_deleted_messages_and_large_chats(
+    store: Store,
+) {
+    let tenant = Tenant::with_chats(&store, 1).await;
+    join(&tenant, 1, "ada").await;
+    set(
+        &tenant,
+        1,
+        "bob",
+        MemberEdit {
+            muted: Some(true),
+            ..MemberEdit::default()
+        },
+    )
+    .await;
+    tenant
+        .execute(
+            [(1, 0), (2, -1), (3, 0), (4, 0), (5, 0)]
+                .map(|(n, after_ms)| message(&tenant, (1, n), "bob", after_ms)),
+        )
+        .await;
+    tenant.delete_messages(1, 1, [3]).await;
+    mark_read(&tenant, 1, "ada", 1).await;
+    let unread = async |max_members| {
+        store
+            .inboxes
+            .unread_in_chat(tenant.chat(1), number(4), max_members)
+            .await
+            .expect("unread_in_chat")
+    };
+
+    let head = |(n, is_imported)| MessageHead {
+        number: number(n),
+        author: Some(user("bob")),
+        is_imported,
+    };
+    let expected = UnreadInChat {
+        members: vec![(user("ada"), 1)],
+        messages: [(4, false), (2, true)].map(head).into(),
+    };
+    assert_eq!(unread(2).await, expected);
+    assert_eq!(unread(1).await, UnreadInChat::default());
 }

@@ -27,6 +27,7 @@ macro_rules! promises_of_the_store {
             chats_are_ordered_by_their_newest_message_or_else_their_creation,
             the_badge_leaves_out_muted_chats_and_own_messages_and_stops_at_100,
             an_entry_of_an_inbox_has_the_first_other_members,
+            what_is_unread_in_a_chat_leaves_out_deleted_messages_and_large_chats,
         );
         $each!(reactions:
             the_highest_revision_of_a_reaction_wins_in_any_order_and_repetition,
@@ -116,6 +117,7 @@ macro_rules! promises_of_the_store {
         );
         $each!(webhooks:
             a_webhook_is_due_while_changes_or_a_test_wait_for_it,
+            a_webhook_for_unread_messages_is_not_due_before_its_step,
             a_webhook_has_one_lease_at_a_time,
             a_result_is_stored_only_while_its_lease_lasts,
             only_a_live_key_adds_a_key_or_a_webhook_or_changes_one,

@@ -3,8 +3,8 @@
 use super::fixture::{NOW, Store, Tenant, new_key, retry};
 use futures::future::join_all;
 use model::{
-    EventId, KeyRecord, Millis, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
-    WebhookUrl, clock,
+    EventId, KeyRecord, Millis, Subscription, Uid, Webhook, WebhookChange, WebhookSecret,
+    WebhookState, WebhookUrl, clock,
 };
 use ports::LeasedWebhook;
 
@@ -22,8 +22,10 @@ fn new_webhook() -> Webhook {
     Webhook {
         id: Uid::from_time(NOW, u128::from_be_bytes(clock::random_bytes())),
         url: url(URL),
+        subscription: Subscription::All,
         state: WebhookState {
             last: EventId::START,
+            sent_through: 0,
             enabled: true,
             test_requested: false,
             failures: 0,
@@ -235,4 +237,29 @@ pub(crate) async fn only_a_live_key_adds_a_key_or_a_webhook_or_changes_one(store
             [expected; 3]
         );
     }
+}
+
+pub(crate) async fn a_webhook_for_unread_messages_is_not_due_before_its_step(store: Store) {
+    let (tenant, webhook) = tenant_with_webhook(&store).await;
+    let subscription = Subscription::Unread { after_seconds: 60 };
+    change(
+        &tenant,
+        webhook.id,
+        &[WebhookChange::Subscription(subscription.clone())],
+    )
+    .await;
+    let leased = lease(&tenant, NOW).await.expect("the chat is new");
+    let state = WebhookState {
+        sent_through: 7,
+        next_attempt_at: NOW.plus(60_000),
+        ..webhook.state
+    };
+    assert!(retry(|| store.webhooks.end_lease(&leased, &state)).await);
+
+    assert!(lease(&tenant, NOW.plus(59_999)).await.is_none());
+    let due = lease(&tenant, NOW.plus(60_000))
+        .await
+        .expect("the step is due")
+        .webhook;
+    assert_eq!((due.subscription, due.state), (subscription, state));
 }

@@ -3,8 +3,12 @@
 use crate::system::TIMEOUT;
 use crate::worker::system::{Chat, System};
 use async_trait::async_trait;
-use model::{EventId, WebhookUrl, clock};
-use ops::live;
+use model::command::{Command, CreateChat, Queue};
+use model::testing::text_message;
+use model::{
+    Access, EventId, EventName, MemberEdit, Number, SubscriptionEdit, User, WebhookUrl, clock,
+};
+use ops::{Actor, live};
 use ports::{WebhookClient, WebhookFailure, WebhookRequest};
 use serde_json::{Value, json};
 use std::future::pending;
@@ -74,10 +78,17 @@ fn position(event: &Value) -> u64 {
 /// A chat, created at position 1, and then a webhook.
 async fn chat_with_webhook(system: &System) -> Chat {
     let chat = system.create_chat().await;
-    let url = WebhookUrl::parse("https://example.com/".to_owned()).unwrap();
-    let created = system.ops().create_webhook(chat.tenant, None, url).await;
-    created.unwrap();
+    add_webhook(system, &chat, SubscriptionEdit::default()).await;
     chat
+}
+
+async fn add_webhook(system: &System, chat: &Chat, subscription: SubscriptionEdit) {
+    let url = WebhookUrl::parse("https://example.com/".to_owned()).unwrap();
+    system
+        .ops()
+        .create_webhook(chat.tenant, None, url, subscription)
+        .await
+        .unwrap();
 }
 
 fn start_worker(
@@ -194,4 +205,145 @@ async fn a_backlog_reaches_a_receiver_that_accepts_only_small_requests() {
     stop.cancel();
     worker.await.unwrap();
     system.stop().await;
+}
+
+#[tokio::test]
+async fn a_webhook_with_a_filter_gets_only_these_events() {
+    let dir = tempfile::tempdir().unwrap();
+    let system = System::start(dir.path()).await;
+    let chat = system.create_chat().await;
+    let events = Some(Some([EventName::MemberJoined].into()));
+    add_webhook(
+        &system,
+        &chat,
+        SubscriptionEdit {
+            events,
+            ..SubscriptionEdit::default()
+        },
+    )
+    .await;
+    let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());
+    let (backend, ada) = (
+        Actor::Application(Access::Write),
+        User::parse("ada").unwrap(),
+    );
+    chat.send("text").await.unwrap();
+    system
+        .ops()
+        .set_member(
+            chat.tenant,
+            backend,
+            chat.number,
+            &ada,
+            MemberEdit::default(),
+        )
+        .await
+        .unwrap();
+    chat.send("text").await.unwrap();
+
+    let worker = start_worker(&system, &receiver, &stop);
+
+    receiver.wait_until(|positions| !positions.is_empty()).await;
+    stop.cancel();
+    worker.await.unwrap();
+    assert_eq!(receiver.positions(), [[3]]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_step_of_more_chats_than_fit_into_a_request_has_one_event_for_each_that_is_unread() {
+    const CHATS: u64 = 130;
+    let dir = tempfile::tempdir().unwrap();
+    let system = System::start(dir.path()).await;
+    let (first, ops) = (system.create_chat().await, system.ops());
+    let unread_after_seconds = Some(Some(1));
+    add_webhook(
+        &system,
+        &first,
+        SubscriptionEdit {
+            unread_after_seconds,
+            ..SubscriptionEdit::default()
+        },
+    )
+    .await;
+    // One batch, so that all of it is in one step.
+    let (app, ada, now) = (
+        first.tenant.app(),
+        User::parse("ada").unwrap(),
+        clock::now(),
+    );
+    let chat = |number| app.chat(Number::new(number).unwrap());
+    let commands = (2..2 + CHATS).flat_map(|number| {
+        let create = CreateChat {
+            key: chat(number),
+            uid: clock::new_uid(),
+            fingerprint: None,
+            name: None,
+            metadata: None,
+            hide_members: false,
+            external_key: None,
+            members: [(ada.clone(), model::Role::Member)].into(),
+            accepted_at: now,
+        };
+        let message = |n| {
+            text_message(
+                chat(number).message(Number::new(n).unwrap()),
+                clock::new_uid(),
+                "text",
+                now,
+            )
+        };
+        [
+            Command::CreateChat(create),
+            Command::CreateMessage(message(1)),
+            Command::CreateMessage(message(2)),
+        ]
+    });
+    ops::persist::store(
+        &*system.embedded.worker_ports.writer,
+        Queue::Messages,
+        &Vec::from_iter(commands),
+    )
+    .await;
+    let muted = MemberEdit {
+        muted: Some(true),
+        ..MemberEdit::default()
+    };
+    let read = MemberEdit {
+        read_through: Some(2),
+        ..MemberEdit::default()
+    };
+    for (number, edit) in [(2, muted), (3, read)] {
+        ops.set_member(
+            first.tenant,
+            Actor::Application(Access::Write),
+            chat(number).number,
+            &ada,
+            edit,
+        )
+        .await
+        .unwrap();
+    }
+    let (receiver, stop) = (Arc::new(Receiver::default()), CancellationToken::new());
+
+    let workers = [(), ()].map(|()| start_worker(&system, &receiver, &stop));
+
+    receiver
+        .wait_until(|positions| positions.concat().len() >= 128)
+        .await;
+    assert!(clock::now() >= now.plus(1_000));
+    stop.cancel();
+    futures::future::try_join_all(workers).await.unwrap();
+    let accepted = receiver.accepted.lock().unwrap();
+    let events = accepted
+        .iter()
+        .flat_map(|body| body["data"].as_array().unwrap());
+    let shown = |event: &Value| {
+        json!([
+            event["data"]["chat_number"],
+            event["data"]["message"]["number"],
+            event["data"]["users"]
+        ])
+    };
+    let expected = (4..2 + CHATS).map(|chat| json!([chat, 2, [{ "user": "ada", "unread": 2 }]]));
+    assert_eq!(Vec::from_iter(events.map(shown)), Vec::from_iter(expected));
 }

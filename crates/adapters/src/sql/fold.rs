@@ -1,7 +1,8 @@
 //! Folds ledger rows into `counts`, with few statements however many counts change.
 
 use super::decode::{ColumnReader, KIND_CHATS, KIND_MESSAGES};
-use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunks};
+use super::ledger::add_to_counts_sql;
+use super::statement::{any_of, insert_chunks, placeholders, select_chunks};
 use super::{SqlStore, Tx, purge_cursors, watermarks};
 use futures::{StreamExt, stream};
 use model::error::Result;
@@ -89,14 +90,6 @@ async fn fold(tx: &mut Tx, apps: &[AppId], limit: u32) -> Result<u32> {
     });
     purge_cursors::start_if_deleted(tx, chats.collect()).await?;
     Ok(u32::try_from(rows.len()).expect("at most `limit` rows were read"))
-}
-
-/// Adds to this many counts. Each binds its key, `n` and `bytes`.
-pub(super) fn add_to_counts_sql(tx: &Tx, counts: usize) -> String {
-    let columns = ["kind", "app_id", "chat_number", "n", "bytes"];
-    let add = "n = n + NEW(n), bytes = bytes + NEW(bytes)";
-    insert("counts", &columns, counts)
-        + &(tx.dialect().upsert_clause)("kind, app_id, chat_number", add)
 }
 
 /// Adds to these counts, which are sorted by key, and thereby to the totals of their applications.

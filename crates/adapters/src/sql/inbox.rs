@@ -1,5 +1,5 @@
-//! `Inboxes`. A page is read in two steps: first which chats are on it, from two small rows for each
-//! chat of the user, and then these chats.
+//! `Inboxes`. A page is read in two steps: first which chats are on it, from two small rows for
+//! each chat of the user, and then these chats.
 //!
 //! The last message and the unread ones are looked for among the newest rows of a chat only.
 //! Otherwise one chat with millions of deleted messages, or of messages by the user alone, would
@@ -19,8 +19,8 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{
-    AppId, Chat, ChatKey, ChatOrder, ChatPosition, MemberChat, Message, MessageKey, Number, Page,
-    Role, TenantId, Unread, User,
+    AppId, Chat, ChatKey, ChatOrder, ChatPosition, MemberChat, Message, MessageHead, MessageKey,
+    Number, Page, Role, State, TenantId, Unread, UnreadInChat, User,
 };
 use ports::{Inboxes, MAX_UNREAD_CHATS};
 use std::collections::HashMap;
@@ -113,6 +113,46 @@ impl Inboxes for SqlStore {
             })
         })
         .await
+    }
+
+    async fn unread_in_chat(
+        &self,
+        chat: ChatKey,
+        through: Number,
+        max_members: u32,
+    ) -> Result<UnreadInChat> {
+        let Dialect {
+            by_key, by_index, ..
+        } = *self.backend.dialect;
+        let sql = format!(
+            "SELECT user, read_through, muted FROM members{} WHERE app_id = ? AND chat_number = ? ORDER BY user LIMIT ?",
+            by_index("members_by_chat")
+        );
+        let (rows, mut unread) = (
+            self.fetch_all(sql, (chat, max_members + 1)).await?,
+            UnreadInChat::default(),
+        );
+        if rows.len() > max_members as usize {
+            return Ok(unread);
+        }
+        for row in &rows {
+            let mut row = ColumnReader::over(row);
+            let member = (row.user()?, row.count()?);
+            unread.members.extend((!row.flag()?).then_some(member));
+        }
+        let lowest = unread.members.iter().map(|(_, position)| *position).min();
+        let sql = format!(
+            "SELECT number, author, created_at, accepted_at, state, uid FROM messages{by_key} \
+             WHERE app_id = ? AND chat_number = ? AND number > ? AND number <= ? ORDER BY number DESC LIMIT {MAX_ROWS}"
+        );
+        for row in &self
+            .fetch_all(sql, (chat, lowest.unwrap_or(u64::MAX), through))
+            .await?
+        {
+            let head = skip_damaged(&chat, message_head(&mut ColumnReader::over(row)))?;
+            unread.messages.extend(head.flatten());
+        }
+        Ok(unread)
     }
 }
 
@@ -361,4 +401,14 @@ async fn last_live(tx: &mut Tx, chat: ChatKey) -> Result<Option<MessageKey>> {
         None => None,
     };
     Ok(number.map(|number| chat.message(number)))
+}
+
+/// `None` unless the message is live.
+fn message_head(row: &mut ColumnReader<'_>) -> Result<Option<MessageHead>> {
+    let head = MessageHead {
+        number: row.number()?,
+        author: row.text(User::from_stored)?,
+        is_imported: row.millis()? != row.millis()?,
+    };
+    Ok((row.state()? == State::Live && row.uid()?.is_some()).then_some(head))
 }

@@ -1,6 +1,7 @@
 //! The conditions that select a row by a unique key.
 
 pub(super) const CHAT_KEY: &str = "app_id = ? AND number = ?";
+pub(super) const MEMBER_KEY: &str = "app_id = ? AND chat_number = ? AND user = ?";
 pub(super) const MESSAGE_KEY: &str = "app_id = ? AND chat_number = ? AND number = ?";
 pub(super) const PRECONDITION_KEY: &str = "app_id = ? AND chat_number = ? AND rev = ?";
 /// The rows that belong to a message.

@@ -5,12 +5,12 @@ use super::changes::log_changes;
 use super::decode::{ColumnReader, KIND_MEMBERS};
 use super::dialect::Dialect;
 use super::driver::Row;
-use super::fold::add_to_counts_sql;
+use super::keys::MEMBER_KEY;
+use super::ledger::{add_to_counts_sql, write_ledger};
 use super::list::{ListQuery, page};
 use super::read_positions::ReadPosition;
 use super::statement::{insert, insert_chunks, placeholders, select_chunks};
 use super::tx::Session;
-use super::writer::write_ledger;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
@@ -22,7 +22,6 @@ use model::{
 use ports::{MemberCheck, MemberLimits, Members};
 use std::collections::HashMap;
 
-pub(super) const MEMBER_KEY: &str = "app_id = ? AND chat_number = ? AND user = ?";
 /// The columns that `member` reads.
 const MEMBER: &str = "user, role, read_through, muted";
 const SELECT_MEMBERSHIPS: &str = "SELECT m.chat_number, m.role, m.since, \
@@ -46,8 +45,8 @@ impl Members for SqlStore {
     ) -> Result<Option<Number>> {
         let chat = tenant.app().chat(chat);
         self.write(async |tx| {
-            // This delays the deletion of the application. A row that is added after a deletion would
-            // never be removed.
+            // This delays the deletion of the application. A row that is added after a deletion
+            // would never be removed.
             let lock = tx.dialect().share_lock;
             if !lock_application(tx, tenant, lock).await? {
                 return Err(Error::NotFound);

@@ -3,9 +3,9 @@
 use super::applications::lock_application;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
+use super::ledger::write_ledger;
 use super::list::{ListQuery, page};
 use super::statement::{insert, placeholders, select_chunks};
-use super::writer::write_ledger;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};

@@ -2,9 +2,9 @@
 //! deletes those of an application.
 
 use super::decode::{ColumnReader, DELETED, LIVE};
+use super::ledger::write_ledger;
 use super::rows::{CHAT_TEXTS, MESSAGE_TEXTS};
 use super::statement::{any_of, placeholders, select_chunks};
-use super::writer::write_ledger;
 use super::{SqlStore, Tx, purge_cursors};
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry};

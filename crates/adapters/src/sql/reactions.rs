@@ -10,10 +10,8 @@ use super::statement::{any_of, insert, insert_chunks, placeholders, select_chunk
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::ExistingRows;
-use model::{
-    Number, Page, Reaction, ReactionKey, ReactionRow, ReactionsOfUser, Rev, TenantId, User,
-};
+use model::rows::{ExistingRows, ReactionRow};
+use model::{Number, Page, Reaction, ReactionKey, ReactionsOfUser, Rev, TenantId, User};
 use ports::{ReactionFilter, Reactions};
 use std::collections::BTreeSet;
 

@@ -11,13 +11,14 @@ use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    AppId, KeyId, Millis, TenantId, Uid, Webhook, WebhookChange, WebhookSecret, WebhookState,
-    WebhookUrl,
+    AppId, EventName, KeyId, Millis, Subscription, TenantId, Uid, Webhook, WebhookChange,
+    WebhookSecret, WebhookState, WebhookUrl,
 };
 use ports::{LeasedWebhook, Webhooks};
 
 /// The columns that `webhook` reads from `webhooks w`.
-const WEBHOOK: &str = "w.uid, w.url, w.last, w.mark, w.enabled, w.test_requested, w.failures, w.failing_since, \
+const WEBHOOK: &str = "w.uid, w.url, w.events, w.unread_after_seconds, w.last, w.mark, w.sent_through, w.enabled, \
+    w.test_requested, w.failures, w.failing_since, \
                        w.next_attempt_at, w.last_success_at, w.last_error, w.created_at, w.updated_at";
 
 #[async_trait]
@@ -82,15 +83,28 @@ impl Webhooks for SqlStore {
              LEFT JOIN feeds f ON f.app_id = w.app_id \
              LEFT JOIN changes c ON c.app_id = f.app_id AND c.last = f.last \
              WHERE w.enabled = 1 AND (w.leased_until <= ? OR w.leased_until > ?) \
-             AND (w.failures = 0 OR w.next_attempt_at <= ? OR w.failing_since > ?) \
+             AND (w.next_attempt_at <= ? OR w.failing_since > ? OR w.failures = 0 \
+             AND (w.unread_after_seconds IS NULL OR w.next_attempt_at - 1000 * w.unread_after_seconds > ?)) \
              AND (w.test_requested = 1 OR COALESCE(c.last, 0) <> w.last OR COALESCE(c.mark, 0) <> w.mark){others} \
              ORDER BY w.next_attempt_at LIMIT ?"
         );
-        // A lease or a failure that lies so far ahead is from before the clock was set back.
+        // A lease, a failure or a message that lies so far ahead is from before the clock was set
+        // back.
         let too_late = until.plus(until.get() - now.get());
         let failed_later = now.plus(until.get() - now.get());
         let rows = self
-            .fetch_all(sql, (now, too_late, now, failed_later, except, limit))
+            .fetch_all(
+                sql,
+                (
+                    now,
+                    too_late,
+                    now,
+                    failed_later,
+                    failed_later,
+                    except,
+                    limit,
+                ),
+            )
             .await?;
         let mut leased = Vec::with_capacity(rows.len());
         for row in &rows {
@@ -118,7 +132,7 @@ impl Webhooks for SqlStore {
     }
 
     async fn end_lease(&self, leased: &LeasedWebhook, state: &WebhookState) -> Result<bool> {
-        let sql = "UPDATE webhooks SET last = ?, mark = ?, enabled = ?, test_requested = ?, failures = ?, \
+        let sql = "UPDATE webhooks SET last = ?, mark = ?, sent_through = ?, enabled = ?, test_requested = ?, failures = ?, \
                    failing_since = ?, next_attempt_at = ?, last_success_at = ?, last_error = ?, \
                    lease = lease + 1, leased_until = 0 WHERE uid = ? AND app_id = ? AND lease = ?";
         let id = (leased.webhook.id, leased.app);
@@ -154,6 +168,7 @@ async fn create(
     let columns = [
         "last",
         "mark",
+        "sent_through",
         "enabled",
         "test_requested",
         "failures",
@@ -165,6 +180,8 @@ async fn create(
         "app_id",
         "url",
         "secret",
+        "events",
+        "unread_after_seconds",
         "old_secret_until",
         "lease",
         "leased_until",
@@ -173,17 +190,53 @@ async fn create(
     ];
     let settings = (webhook.id, tenant, webhook.url.as_str(), secret.as_bytes());
     let times = (webhook.created_at, webhook.updated_at);
-    let values = (&webhook.state, settings, 0_i64, 0_i64, 0_i64, times);
+    let values = (
+        &webhook.state,
+        settings,
+        &webhook.subscription,
+        0_i64,
+        0_i64,
+        0_i64,
+        times,
+    );
     tx.run(insert("webhooks", &columns, 1), values).await?;
     Ok(true)
 }
 
-/// Binds `last, mark, enabled, test_requested, failures, failing_since, next_attempt_at,
-/// last_success_at, last_error`.
+/// Binds `events, unread_after_seconds`.
+impl Bind for Subscription {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        let (events, after_seconds) = self.fields();
+        let events =
+            events.map(|names| Vec::from_iter(names.into_iter().map(EventName::as_str)).join(" "));
+        (events, after_seconds).bind_to(parameters)
+    }
+}
+
+/// Names that only a later version knows are left out.
+fn subscription(row: &mut ColumnReader<'_>) -> Result<Subscription> {
+    Ok(
+        match (row.get::<Option<String>>()?, row.get::<Option<i64>>()?) {
+            (_, Some(seconds)) => Subscription::Unread {
+                after_seconds: seconds
+                    .try_into()
+                    .map_err(|_| damaged("a webhook's delay"))?,
+            },
+            (Some(names), None) => {
+                Subscription::Events(names.split(' ').flat_map(str::parse).collect())
+            }
+            (None, None) => Subscription::All,
+        },
+    )
+}
+
+/// Binds `last, mark, sent_through, enabled, test_requested, failures, failing_since,
+/// next_attempt_at, last_success_at, last_error`.
 impl Bind for WebhookState {
     fn bind_to(&self, parameters: Parameters) -> Parameters {
         let Self {
             last,
+            sent_through,
             enabled,
             test_requested,
             failures,
@@ -192,8 +245,15 @@ impl Bind for WebhookState {
             last_success_at,
             last_error,
         } = self;
-        let parameters =
-            (last.position, last.mark, enabled, test_requested, failures).bind_to(parameters);
+        let parameters = (
+            last.position,
+            last.mark,
+            sent_through,
+            enabled,
+            test_requested,
+            failures,
+        )
+            .bind_to(parameters);
         (failing_since, next_attempt_at, last_success_at, last_error).bind_to(parameters)
     }
 }
@@ -202,6 +262,10 @@ fn assignment(change: &WebhookChange) -> &'static str {
     match change {
         WebhookChange::Url(_) => "url = ?, ",
         WebhookChange::Enabled(_) => "enabled = ?, ",
+        // Another delay makes other steps.
+        WebhookChange::Subscription(_) => {
+            "events = ?, unread_after_seconds = ?, sent_through = 0, "
+        }
         // MySQL assigns from left to right.
         WebhookChange::Secret { .. } => "old_secret = secret, secret = ?, old_secret_until = ?, ",
         WebhookChange::Test => "test_requested = 1, ",
@@ -218,6 +282,7 @@ impl Bind for WebhookChange {
                 new,
                 keep_old_until,
             } => (new.as_bytes(), keep_old_until).bind_to(parameters),
+            Self::Subscription(subscription) => subscription.bind_to(parameters),
             Self::Test => parameters,
         }
     }
@@ -228,8 +293,10 @@ fn webhook(row: &mut ColumnReader<'_>) -> Result<Webhook> {
         .uid()?
         .ok_or_else(|| damaged("a webhook without a uid"))?;
     let url = row.get().map(WebhookUrl::from_stored)?;
+    let subscription = subscription(row)?;
     let state = WebhookState {
         last: row.event_id()?,
+        sent_through: row.count()?,
         enabled: row.flag()?,
         test_requested: row.flag()?,
         failures: u32::try_from(row.count()?).unwrap_or(u32::MAX),
@@ -241,6 +308,7 @@ fn webhook(row: &mut ColumnReader<'_>) -> Result<Webhook> {
     Ok(Webhook {
         id,
         url,
+        subscription,
         state,
         created_at: row.millis()?,
         updated_at: row.millis()?,

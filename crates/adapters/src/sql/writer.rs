@@ -8,8 +8,9 @@ use super::changes::log_changes;
 use super::decode::ColumnReader;
 use super::dialect::Dialect;
 use super::driver::Parameters;
-use super::keys::{CHAT_KEY, EXTERNAL_KEY, MESSAGE_KEY, PRECONDITION_KEY};
-use super::members::{self, MEMBER_KEY};
+use super::keys::{CHAT_KEY, EXTERNAL_KEY, MEMBER_KEY, MESSAGE_KEY, PRECONDITION_KEY};
+use super::ledger::write_ledger;
+use super::members;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
@@ -17,10 +18,8 @@ use super::watermarks::explained;
 use super::{SqlStore, Tx, activity, cleanups, message_counts, purge_cursors, reactions};
 use async_trait::async_trait;
 use model::error::Result;
-use model::rows::{
-    ChatRow, Count, ExistingRows, Keys, LedgerEntry, MessageRow, Plan, Precondition, Reply,
-};
-use model::{AppId, Change, MessageKey, Partitions, Scope, State, Subject, clock};
+use model::rows::{ChatRow, ExistingRows, Keys, MessageRow, Plan, Precondition, Reply};
+use model::{AppId, Change, MessageKey, Partitions, Scope, State, Subject};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -319,32 +318,9 @@ pub(super) async fn add_preconditions(tx: &mut Tx, checked: &[Precondition]) -> 
     write(tx, &plan).await
 }
 
-/// The ids are consecutive, and rise with time. In the rare case that one is taken: `Conflict`.
-pub(super) async fn write_ledger(tx: &mut Tx, ledger: &[LedgerEntry]) -> Result<()> {
-    const RANDOM_BITS: u32 = 21;
-    let random = clock::random_u64() >> (u64::BITS - RANDOM_BITS);
-    let first = (clock::now().get().cast_unsigned() << RANDOM_BITS) + random;
-    let changing = ledger
-        .iter()
-        .filter(|entry| entry.change != Count::default());
-    let rows: Vec<_> = (first..).zip(changing).collect();
-    for chunk in insert_chunks(&rows, |_| 48) {
-        let columns = ["id", "kind", "app_id", "chat_number", "n", "bytes"];
-        let sql = insert("count_ledger", &columns, chunk.len());
-        tx.run(sql, chunk).await?;
-    }
-    Ok(())
-}
-
 impl Bind for Reply {
     fn bind_to(&self, parameters: Parameters) -> Parameters {
         (self.to, self.number).bind_to(parameters)
-    }
-}
-
-impl Bind for LedgerEntry {
-    fn bind_to(&self, parameters: Parameters) -> Parameters {
-        (self.counted, self.change).bind_to(parameters)
     }
 }
 

@@ -2,13 +2,13 @@
 
 use model::error::Result;
 use model::{
-    AppId, Change, ChangeKind, ChangedObject, EventId, LoggedChange, Millis, Number, Profiles,
-    Subject,
+    AppId, Change, ChangeKind, ChangedObject, EventId, EventName, LoggedChange, Millis, Number,
+    Profiles, Subject,
 };
 use ports::{ChangeLog, ChangedObjects};
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
-use wire::{Json, Users, event_data, event_name};
+use wire::{Json, Users, event_data};
 
 /// A change that a reader is told about.
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ impl Event {
 
     /// Like `message.created`.
     pub fn name(&self) -> &'static str {
-        event_name(self.kind, &self.object.object)
+        EventName::of_object(self.kind, &self.object.object).as_str()
     }
 
     /// The JSON of the object. It is rendered once for all events and readers.
@@ -115,7 +115,7 @@ impl PageSize {
 }
 
 /// More than the id and the name of an event need, with their keys.
-const EVENT_OVERHEAD_BYTES: usize = 100;
+pub(crate) const EVENT_OVERHEAD_BYTES: usize = 100;
 
 impl Events {
     /// As many of `events` as fit. Nothing is missing in all of them up to the change `last`.

@@ -7,11 +7,12 @@ use model::command::{
     SetReaction,
 };
 use model::rows::{
-    ChatRow, CommandOutcome, ExistingRows, Keys, MessageRow, Plan, Precondition, RowToIndex,
+    ChatRow, CommandOutcome, ExistingRows, Keys, MessageRow, Plan, Precondition, ReactionRow,
+    RowToIndex,
 };
 use model::{
     AppId, ChatKey, Content, ContentRevs, ExternalKey, Message, MessageKey, Metadata, Millis,
-    ReactionKey, ReactionRow, Rev, Role, State, Uid, User,
+    ReactionKey, Rev, Role, State, Uid, User,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

@@ -3,11 +3,9 @@
 
 use super::changes::changes_to_log;
 use model::rows::{
-    Activity, ChatRow, Count, CountKey, ExistingRows, LedgerEntry, MessageRow, Plan,
+    Activity, ChatRow, Count, CountKey, ExistingRows, LedgerEntry, MessageRow, Plan, ReactionRow,
 };
-use model::{
-    ChatKey, Emoji, Member, MessageKey, Millis, ReactionKey, ReactionRow, Role, State, User,
-};
+use model::{ChatKey, Emoji, Member, MessageKey, Millis, ReactionKey, Role, State, User};
 use std::collections::BTreeMap;
 
 pub(super) struct Writes<'a> {

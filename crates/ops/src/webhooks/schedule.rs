@@ -31,6 +31,7 @@ pub(super) fn page_size(state: &WebhookState) -> PageSize {
 pub(super) fn after_success(state: &WebhookState, last: EventId, now: Millis) -> WebhookState {
     WebhookState {
         last,
+        sent_through: state.sent_through,
         enabled: state.enabled,
         test_requested: false,
         failures: 0,
@@ -63,6 +64,7 @@ pub(super) fn after_failure(
     };
     WebhookState {
         last: state.last,
+        sent_through: state.sent_through,
         enabled,
         // Events would wait until a test succeeds.
         test_requested: false,
@@ -87,6 +89,7 @@ mod tests {
                 position: 7,
                 mark: 1,
             },
+            sent_through: 0,
             enabled: true,
             test_requested: true,
             failures,

@@ -1,19 +1,21 @@
 //! Sends the next changes to a webhook, and stores the result.
 
+use super::next::Next;
 use super::schedule::{after_failure, after_success, page_size};
 use super::signature::signatures;
+use super::unread;
 use crate::live::{self, EventPage};
 use admission::{Requester, Work};
 use model::error::Result;
-use model::{AppId, Millis, WebhookState, clock};
+use model::{AppId, Millis, Subscription, Webhook, WebhookState, clock};
 use ports::retry::retry;
-use ports::{ChangeLog, LeasedWebhook, WebhookClient, WebhookRequest, Webhooks};
+use ports::{LeasedWebhook, Store, WebhookClient, WebhookRequest};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use wire::{Event, WebhookPayload, WebhookPayloadKind as Kind};
+use wire::{WebhookPayload, WebhookPayloadKind as Kind};
 
 /// Longer than a request takes. Another worker continues after this time if one was killed.
 const LEASE_MS: i64 = 60_000;
@@ -23,8 +25,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// What a worker needs to send to webhooks.
 #[derive(Clone)]
 pub struct WebhookSender {
-    webhooks: Arc<dyn Webhooks>,
-    log: Arc<dyn ChangeLog>,
+    store: Arc<dyn Store>,
     client: Arc<dyn WebhookClient>,
 }
 
@@ -40,16 +41,8 @@ pub enum Sent {
 }
 
 impl WebhookSender {
-    pub(super) fn new(
-        webhooks: Arc<dyn Webhooks>,
-        log: Arc<dyn ChangeLog>,
-        client: Arc<dyn WebhookClient>,
-    ) -> Self {
-        Self {
-            webhooks,
-            log,
-            client,
-        }
+    pub(super) fn new(store: Arc<dyn Store>, client: Arc<dyn WebhookClient>) -> Self {
+        Self { store, client }
     }
 
     /// Up to `limit` webhooks whose next request is due, but none of the applications `except`.
@@ -57,14 +50,12 @@ impl WebhookSender {
     pub async fn lease_due(&self, limit: u32, except: &[AppId]) -> Result<Vec<LeasedWebhook>> {
         let now = clock::now();
         let until = now.plus(LEASE_MS);
-        self.webhooks
-            .lease_webhooks(now, until, limit, except)
-            .await
+        self.store.lease_webhooks(now, until, limit, except).await
     }
 
     /// Ends a lease without a request.
     pub async fn release_lease(&self, leased: &LeasedWebhook) -> Result<Sent> {
-        retry(|| self.webhooks.end_lease(leased, &leased.webhook.state)).await?;
+        retry(|| self.store.end_lease(leased, &leased.webhook.state)).await?;
         Ok(Sent::Failed)
     }
 
@@ -75,7 +66,7 @@ impl WebhookSender {
         let sent = work.run(self.send_next(leased, stop)).await;
         // The lease also ends if nothing was sent, so that the next worker does not have to wait.
         let state = sent.as_ref().map_or(before, |(state, _)| state);
-        retry(|| self.webhooks.end_lease(leased, state)).await?;
+        retry(|| self.store.end_lease(leased, state)).await?;
         sent.map(|(_, sent)| sent)
     }
 
@@ -86,22 +77,38 @@ impl WebhookSender {
         stop: &CancellationToken,
     ) -> Result<(WebhookState, Sent)> {
         let state = &leased.webhook.state;
-        let (kind, page) = self.next_page(leased).await?;
+        let (kind, page, (last, sent_through)) = match self.next(leased).await? {
+            Next::Send {
+                kind,
+                page,
+                progress,
+            } => (kind, page, progress),
+            Next::Wait(next_attempt_at) => {
+                return Ok((
+                    WebhookState {
+                        next_attempt_at,
+                        ..state.clone()
+                    },
+                    Sent::Failed,
+                ));
+            }
+        };
+        let advanced = WebhookState {
+            last,
+            sent_through,
+            ..state.clone()
+        };
         let accepted = if page.is_full {
             Sent::Full
         } else {
             Sent::Accepted
         };
-        let last = page.last;
         if kind == Kind::Events && page.events.is_empty() {
-            // The only changes are those of damaged rows.
-            let state = WebhookState {
-                last,
-                ..state.clone()
-            };
-            return Ok((state, accepted));
+            // These changes are not for this webhook, or their rows are damaged.
+            return Ok((advanced, accepted));
         }
-        let request = self.request(leased, kind, &page, clock::now());
+        let events = page.events.len();
+        let request = self.request(leased, kind, page, clock::now());
         let sent = tokio::select! {
             sent = self.client.send(request) => sent,
             () = stop_timeout(stop) => return Ok((state.clone(), Sent::Failed)),
@@ -109,7 +116,7 @@ impl WebhookSender {
         let now = clock::now();
         metrics::webhook_request(sent.is_ok());
         Ok(match sent {
-            Ok(()) => (after_success(state, last, now), accepted),
+            Ok(()) => (after_success(&advanced, last, now), accepted),
             Err(failure) => {
                 let delay_percent = i64::from(clock::random_bytes::<1>()[0] % 11);
                 let mut after = after_failure(state, &failure, now, delay_percent);
@@ -120,7 +127,7 @@ impl WebhookSender {
                     enabled = after.enabled,
                     "a request to a webhook failed"
                 );
-                if failure.is_too_large && page.events.len() > 1 {
+                if failure.is_too_large && events > 1 {
                     // A smaller request needs no pause.
                     after.next_attempt_at = now;
                     (after, Sent::Full)
@@ -131,29 +138,53 @@ impl WebhookSender {
         })
     }
 
-    async fn next_page(&self, leased: &LeasedWebhook) -> Result<(Kind, EventPage)> {
-        let state = &leased.webhook.state;
-        let without_events = |last| EventPage {
-            events: Vec::new(),
-            last,
-            is_full: false,
+    async fn next(&self, leased: &LeasedWebhook) -> Result<Next> {
+        let Webhook {
+            state,
+            subscription,
+            ..
+        } = &leased.webhook;
+        let without_events = |kind, last, sent_through| Next::Send {
+            kind,
+            page: EventPage {
+                events: Vec::new(),
+                last,
+                is_full: false,
+            },
+            progress: (last, sent_through),
         };
         if state.test_requested {
-            return Ok((Kind::Test, without_events(state.last)));
+            return Ok(without_events(Kind::Test, state.last, state.sent_through));
         }
-        let size = page_size(state);
-        if let Some(page) = live::events_after(&*self.log, leased.app, state.last, size).await? {
-            return Ok((Kind::Events, page));
+        let (store, app, size) = (&*self.store, leased.app, page_size(state));
+        let next = match subscription {
+            Subscription::Unread { after_seconds } => {
+                unread::next(store, app, state, *after_seconds, size).await?
+            }
+            _ => {
+                let page = live::events_after(store, app, state.last, subscription, size).await?;
+                page.map(|page| Next::Send {
+                    kind: Kind::Events,
+                    progress: (page.last, 0),
+                    page,
+                })
+            }
+        };
+        match next {
+            Some(next) => Ok(next),
+            None => Ok(without_events(
+                Kind::Reset,
+                store.last_change(app).await?,
+                0,
+            )),
         }
-        let last = self.log.last_change(leased.app).await?;
-        Ok((Kind::Reset, without_events(last)))
     }
 
     fn request(
         &self,
         leased: &LeasedWebhook,
         kind: Kind,
-        page: &EventPage,
+        page: EventPage,
         now: Millis,
     ) -> WebhookRequest {
         let (webhook, next) = (&leased.webhook, page.last);
@@ -167,7 +198,7 @@ impl WebhookSender {
         let payload = WebhookPayload {
             kind,
             timestamp: now.to_rfc3339(),
-            data: page.events.iter().map(Event::from).collect(),
+            data: page.events,
             next: next.to_string(),
         };
         let body = serde_json::to_string(&payload).expect("it has only strings and JSON");
