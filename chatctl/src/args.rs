@@ -3,6 +3,10 @@
 //! Values are parsed here as far as that is possible without a server. Limits of texts are checked
 //! only by the server, so that they are defined in one place.
 
+mod webhooks;
+
+pub(crate) use webhooks::WebhookCommand;
+
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::PathBuf;
 use wire::Json;
@@ -99,6 +103,15 @@ pub(crate) enum Command {
     /// Add, remove and list the users who can access a chat.
     #[command(subcommand)]
     Member(MemberCommand),
+    /// Set and show profiles; show the inbox of a user.
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Add, remove and list the reactions to a message.
+    #[command(subcommand)]
+    Reaction(ReactionCommand),
+    /// Create, test, change and delete webhooks.
+    #[command(subcommand)]
+    Webhook(WebhookCommand),
     /// Print a token with which a user can access the chats of which they are a member.
     #[command(
         after_help = "Example:\n  chatctl member add --chat 1 ada\n  chatctl --key \"$(chatctl token ada)\" list --chat 1"
@@ -139,7 +152,7 @@ pub(crate) enum Command {
     Import(ImportArguments),
     /// Export chats as JSON Lines, which import can read.
     #[command(
-        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r .content\n\nIt waits for accepted messages that are not stored yet, so that no message is missing."
+        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r '.content // empty'\n\nIt has the chats with their messages, reactions and members, and the profiles. It waits for accepted messages that are not stored yet, so that no message is missing."
     )]
     Export(ExportArguments),
 }
@@ -156,10 +169,17 @@ number, becomes a new chat; its first line sets its name and metadata (chat.meta
 only chat creates an empty chat. number and reply_to are numbers in the file, unique within a chat:
 a reply gets the new number of the line it refers to.
 
+The first line of a chat can also set chat.key and chat.hide_members. Reactions and members follow
+the messages that they name; a profile has no chat:
+  {\"chat\":{\"number\":7},\"reaction\":{\"message\":12,\"emoji\":\"👍\",\"user\":\"ada\"}}
+  {\"chat\":{\"number\":7},\"member\":{\"user\":\"ada\",\"role\":\"reader\",\"read_through\":12,\"muted\":true}}
+  {\"profile\":{\"user\":\"ada\",\"name\":\"Ada\",\"image\":\"https://..\",\"metadata\":{}}}
+
 Some lines are changed so that they can be imported; these are counted, and listed at the end:
 - A text of more than 10,000 characters continues in the messages after it.
 - A deleted message takes the place of one without text and metadata, and of one that has replies
   but does not come before them. So these replies stay together.
+  - A chat whose key another chat has already is imported without it.
 
 The lines of a chat are imported in order, many chats in parallel. Each request has an idempotency
 key derived from the import's id, the chat, the line's number (or its position) and its content:
@@ -255,17 +275,20 @@ pub(crate) enum AppCommand {
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChatCommand {
     /// Create a chat, print its number.
-    Create {
-        #[arg(long)]
-        name: Option<String>,
-        /// A JSON object, like '{"topic":"billing"}'.
-        #[arg(long, value_name = "JSON", value_parser = json_object)]
-        metadata: Option<Json>,
-    },
+    #[command(
+        after_help = "Example:\n  chatctl chat create --chat-key ada:grace --member ada --member grace"
+    )]
+    Create(NewChatArguments),
     /// List chats in the order of their numbers.
     List {
         #[command(flatten)]
         page: PageArguments,
+        /// The most recently active first.
+        #[arg(long, conflicts_with = "after")]
+        recent: bool,
+        /// Only the chat with this key.
+        #[arg(long, value_name = "TEXT", conflicts_with_all = ["after", "recent"])]
+        chat_key: Option<String>,
     },
     /// Show a chat.
     Show {
@@ -279,13 +302,40 @@ pub(crate) enum ChatCommand {
     },
 }
 
+#[derive(Args, Debug)]
+pub(crate) struct NewChatArguments {
+    #[arg(long)]
+    pub(crate) name: Option<String>,
+    /// A JSON object, like '{"topic":"billing"}'.
+    #[arg(long, value_name = "JSON", value_parser = json_object)]
+    pub(crate) metadata: Option<Json>,
+    /// If a chat has this key already, print its number and change nothing.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) chat_key: Option<String>,
+    /// A first member; repeat it for each.
+    #[arg(long = "member", value_name = "USER")]
+    pub(crate) members: Vec<String>,
+    /// Only moderators see the other members.
+    #[arg(long)]
+    pub(crate) hide_members: bool,
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
-    /// Add a user to a chat.
+    /// Add a user to a chat, or change a member.
     Add {
         #[command(flatten)]
         chat: ChatArgument,
         user: String,
+        /// What the user may do [default: unchanged, or member]
+        #[arg(long, value_parser = ["reader", "member", "moderator"])]
+        role: Option<String>,
+        /// The last message that the user has read [default: unchanged, or the last one]
+        #[arg(long, value_name = "N")]
+        read_through: Option<u64>,
+        /// Whether the user has muted the chat [default: unchanged, or false]
+        #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+        muted: Option<bool>,
     },
     /// Remove a user from a chat; this ends their access.
     Remove {
@@ -298,6 +348,61 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         chat: ChatArgument,
     },
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum UserCommand {
+    /// Change the profile of a user.
+    #[command(group = clap::ArgGroup::new("fields").required(true).multiple(true))]
+    Set {
+        user: String,
+        /// An empty text removes it.
+        #[arg(long, group = "fields")]
+        name: Option<String>,
+        /// An empty text removes it.
+        #[arg(long, value_name = "URL", group = "fields")]
+        image: Option<String>,
+        /// A JSON object, or null to remove it.
+        #[arg(long, value_name = "JSON", value_parser = json_object_or_null, group = "fields")]
+        metadata: Option<Json>,
+    },
+    /// Show the profile of a user.
+    Show { user: String },
+    /// List the users who have a profile.
+    List,
+    /// List the chats of a user, the most recently active first.
+    Inbox {
+        user: String,
+        /// Only chats with unread messages.
+        #[arg(long)]
+        unread: bool,
+        /// List all chats, not only the first 50.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Count what a user has not read, without muted chats.
+    Unread { user: String },
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ReactionCommand {
+    /// React to a message.
+    #[command(after_help = "Example:\n  chatctl reaction add --chat 1 12 👍 --user ada")]
+    Add(ReactionArguments),
+    /// Remove a reaction.
+    Remove(ReactionArguments),
+    /// List who has reacted to a message.
+    List(MessageArguments),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ReactionArguments {
+    #[command(flatten)]
+    pub(crate) message: MessageArguments,
+    pub(crate) emoji: String,
+    /// Who reacts; not needed with the token of a user.
+    #[arg(long)]
+    pub(crate) user: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -361,6 +466,9 @@ pub(crate) struct ListArguments {
     /// List the last messages before number N.
     #[arg(long, value_name = "N", conflicts_with_all = ["after", "all"], value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) before: Option<u64>,
+    /// List only the replies to message N.
+    #[arg(long, value_name = "N", conflicts_with = "before", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) reply_to: Option<u64>,
 }
 
 #[derive(Args, Debug)]

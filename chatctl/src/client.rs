@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use wire::{Json, Problem, ProblemType};
 
-pub(crate) use calls::{ApplicationClient, MaybeStored};
+pub(crate) use calls::{ApplicationClient, MaybeStored, Query};
 
 /// A client for one server and one key. It keeps connections open and reuses them.
 pub(crate) struct Client {
@@ -40,7 +40,7 @@ pub(crate) struct Request {
 
 #[derive(Debug)]
 pub(crate) struct Response<T> {
-    status: StatusCode,
+    pub(crate) status: StatusCode,
     pub(crate) body: T,
     /// Whether the server replayed its response to an earlier request with the same idempotency
     /// key. Always false after a retry, because the earlier request may then have been the first

@@ -6,15 +6,20 @@ pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod member;
 pub(crate) mod message;
+pub(crate) mod reaction;
 pub(crate) mod search;
 pub(crate) mod tail;
+pub(crate) mod user;
 pub(crate) mod watch;
+pub(crate) mod webhook;
 
 use crate::args::PageArguments;
+use crate::client::{ApplicationClient, Query};
 use crate::error::Result;
 use crate::output::Output;
 use crate::render::Painter;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use wire::List;
 
 /// For requests that only this process retries.
@@ -43,4 +48,41 @@ async fn print_pages<T: Serialize>(
             None => return Ok(()),
         }
     }
+}
+
+/// Passes the items of the list at `path` to `each`: those of all pages, or with `limit` only of
+/// the first. Returns whether there are more.
+async fn read_list<T: DeserializeOwned>(
+    application: &ApplicationClient<'_>,
+    path: &[&str],
+    query: &Query,
+    limit: Option<u64>,
+    mut each: impl FnMut(T) -> Result<()>,
+) -> Result<bool> {
+    let query = [query, &[("limit", limit.unwrap_or(200).to_string())]].concat();
+    let mut after = None;
+    loop {
+        let List { data, next } = application.page(path, &query, after).await?;
+        data.into_iter().try_for_each(&mut each)?;
+        match next {
+            Some(next) if limit.is_none() => after = Some(next.to_string()),
+            next => return Ok(next.is_some()),
+        }
+    }
+}
+
+/// Prints what `read_list` reads.
+async fn print_list<T: DeserializeOwned + Serialize>(
+    application: &ApplicationClient<'_>,
+    output: &Output,
+    path: &[&str],
+    query: &Query,
+    limit: Option<u64>,
+    text: fn(&Painter, &T) -> String,
+) -> Result<()> {
+    let print = |item: T| output.print(&item, |painter| text(painter, &item));
+    if read_list(application, path, query, limit, print).await? {
+        output.print_note("There are more: list them with --all");
+    }
+    Ok(())
 }

@@ -42,12 +42,14 @@ async fn run(Arguments { settings, command }: Arguments) -> Result<()> {
     let application = client.application(token(&settings)?);
     match command {
         Command::App(_) => unreachable!("handled above"),
-        Command::Chat(ChatCommand::Create { name, metadata }) => {
-            commands::chat::create(&application, &output, name, metadata).await
+        Command::Chat(ChatCommand::Create(new)) => {
+            commands::chat::create(&application, &output, new).await
         }
-        Command::Chat(ChatCommand::List { page }) => {
-            commands::chat::list(&application, &output, &page).await
-        }
+        Command::Chat(ChatCommand::List {
+            page,
+            recent,
+            chat_key,
+        }) => commands::chat::list(&application, &output, &page, recent, chat_key).await,
         Command::Chat(ChatCommand::Show { chat }) => {
             commands::chat::show(&application, &output, chat).await
         }
@@ -55,6 +57,9 @@ async fn run(Arguments { settings, command }: Arguments) -> Result<()> {
             commands::chat::delete(&application, &output, chat).await
         }
         Command::Member(command) => commands::member::run(&application, &output, command).await,
+        Command::User(command) => commands::user::run(&application, &output, command).await,
+        Command::Reaction(command) => commands::reaction::run(&application, &output, command).await,
+        Command::Webhook(command) => commands::webhook::run(&application, &output, command).await,
         Command::Token(TokenArguments { user, expires_in }) => {
             let new = NewUserToken { user, expires_in };
             commands::member::token(&application, &output, &new).await

@@ -2,7 +2,10 @@
 
 use serde::Deserialize;
 use std::fmt::Write;
-use wire::{Application, Chat, Event, FoundMessage, Json, Key, Message};
+use wire::{
+    Application, Chat, Event, FoundMessage, Json, Key, Member, MemberChat, Message, Profile,
+    Reaction, Webhook, WebhookWithSecret,
+};
 
 /// Colours text, or leaves it as it is if colours are off.
 #[derive(Clone, Copy, Debug)]
@@ -168,10 +171,103 @@ pub(crate) fn chat_line(painter: &Painter, chat: &Chat) -> String {
 
 pub(crate) fn chat(painter: &Painter, chat: &Chat) -> String {
     let mut text = chat_line(painter, chat);
+    if let Some(key) = &chat.key {
+        push_indented(&mut text, &format!("key {}", escape_line(key)));
+    }
     if let Some(metadata) = &chat.metadata {
         write!(text, "\n    {}", json(metadata)).expect("writing to a String cannot fail");
     }
     text
+}
+
+pub(crate) fn inbox_line(painter: &Painter, entry: &MemberChat) -> String {
+    let others = Some(entry.others.join(", ")).filter(|others| !others.is_empty());
+    let name = entry.chat.name.clone().or(others);
+    let (muted, active_at) = (
+        if entry.muted { ", muted" } else { "" },
+        short_time(&entry.chat.active_at),
+    );
+    format!(
+        "{}  {}  {}",
+        painter.bold(&format!("#{}", entry.chat.number)),
+        escape_line(name.as_deref().unwrap_or("(no name)")),
+        painter.faint(&format!(
+            "{} unread{muted}, active {active_at}",
+            entry.unread
+        ))
+    )
+}
+
+pub(crate) fn member_line(painter: &Painter, member: &Member) -> String {
+    let name = member.name.as_ref().map(|name| format!("  {name}"));
+    let muted = if member.muted == Some(true) {
+        ", muted"
+    } else {
+        ""
+    };
+    let remarks = format!(
+        "{}, read through #{}{muted}",
+        member.role.as_str(),
+        member.read_through
+    );
+    format!(
+        "{}{}  {}",
+        painter.bold(&escape_line(&member.user)),
+        escape_line(&name.unwrap_or_default()),
+        painter.faint(&escape_line(&remarks))
+    )
+}
+
+pub(crate) fn profile_line(painter: &Painter, profile: &Profile) -> String {
+    let Profile {
+        user,
+        name,
+        image,
+        metadata,
+    } = profile;
+    let fields = [
+        name.as_deref(),
+        image.as_deref(),
+        metadata.as_ref().map(Json::as_str),
+    ];
+    let fields = fields.into_iter().flatten().map(escape_line);
+    Vec::from_iter([painter.bold(&escape_line(user))].into_iter().chain(fields)).join("  ")
+}
+
+pub(crate) fn reaction_line(_: &Painter, reaction: &Reaction) -> String {
+    escape_line(&format!("{}  {}", reaction.emoji, reaction.user))
+}
+
+pub(crate) fn webhook(painter: &Painter, webhook: &Webhook) -> String {
+    let mut text = format!(
+        "{}  {}",
+        painter.bold(&escape_line(&webhook.id)),
+        escape_line(&webhook.url)
+    );
+    let events = match (&webhook.events, webhook.unread_after_seconds) {
+        (_, Some(seconds)) => format!("message.unread after {seconds} s"),
+        (Some(names), None) => names.join(", "),
+        (None, None) => "all changes".to_owned(),
+    };
+    let state = match (&webhook.last_error, &webhook.last_success_at) {
+        (Some(error), _) => format!("failing: {error}"),
+        (None, Some(time)) => format!("last accepted {}", short_time(time)),
+        (None, None) => "nothing sent yet".to_owned(),
+    };
+    let disabled = if webhook.enabled { "" } else { "disabled; " };
+    push_indented(
+        &mut text,
+        &escape_line(&format!("{events}; {disabled}{state}")),
+    );
+    text
+}
+
+pub(crate) fn webhook_with_secret(painter: &Painter, new: &WebhookWithSecret) -> String {
+    let secret = painter.bold(&escape_line(&new.secret));
+    format!(
+        "{}\n    secret {secret}  (shown only this once)",
+        webhook(painter, &new.webhook)
+    )
 }
 
 pub(crate) fn message(painter: &Painter, message: &Message) -> String {
@@ -181,6 +277,13 @@ pub(crate) fn message(painter: &Painter, message: &Message) -> String {
     }
     if let Some(metadata) = &message.metadata {
         push_indented(&mut text, &painter.faint(&json(metadata)));
+    }
+    if !message.reactions.is_empty() {
+        let counts = message
+            .reactions
+            .iter()
+            .map(|it| format!("{} {}", it.emoji, it.count));
+        push_indented(&mut text, &escape_line(&Vec::from_iter(counts).join("  ")));
     }
     text
 }
@@ -205,13 +308,16 @@ pub(crate) fn found_message(painter: &Painter, found: &FoundMessage) -> String {
 /// What the data of an event of any kind is about.
 #[derive(Default, Deserialize)]
 pub(crate) struct EventSubject {
-    /// `None` if it is a member.
+    /// `None` if it is a member or a reaction.
     pub(crate) number: Option<u64>,
     /// `None` if it is a chat.
     pub(crate) chat_number: Option<u64>,
     /// Only of a chat.
     name: Option<String>,
     user: Option<String>,
+    /// Only of a reaction.
+    message_number: Option<u64>,
+    emoji: Option<String>,
 }
 
 pub(crate) fn event(painter: &Painter, event: &Event) -> String {
@@ -226,8 +332,14 @@ pub(crate) fn event(painter: &Painter, event: &Event) -> String {
         chat_number,
         name: chat_name,
         user,
+        message_number,
+        emoji,
     } = serde_json::from_str(data).unwrap_or_default();
-    let object = match (chat_number, number, user) {
+    let object = match (chat_number, number.or(message_number), user) {
+        (Some(chat), Some(number), user) if emoji.is_some() => {
+            let reaction = Vec::from_iter(emoji.into_iter().chain(user)).join(" ");
+            format!("chat {chat} #{number} {}", escape_line(&reaction))
+        }
         (Some(chat), Some(number), _) => format!("chat {chat} #{number}"),
         (Some(chat), None, Some(user)) => format!("chat {chat} {}", escape_line(&user)),
         (None, Some(chat), _) => match chat_name {
@@ -244,6 +356,7 @@ fn heading(painter: &Painter, message: &Message, chat: Option<u64>) -> String {
         number,
         author,
         reply_to,
+        replies_count,
         created_at,
         updated_at,
         rev,
@@ -257,6 +370,11 @@ fn heading(painter: &Painter, message: &Message, chat: Option<u64>) -> String {
     let mut remarks = short_time(created_at);
     if let Some(target) = reply_to {
         write!(remarks, ", reply to #{target}").expect("writing to a String cannot fail");
+    }
+    match replies_count {
+        0 => {}
+        1 => remarks += ", 1 reply",
+        several => remarks += &format!(", {several} replies"),
     }
     if *rev > 0 {
         write!(remarks, ", edited {}", short_time(updated_at))

@@ -7,3 +7,4 @@ mod export;
 mod foreign;
 mod import;
 mod runner;
+mod users;

@@ -22,7 +22,7 @@ const ON_LOOPBACK: [(&str, &str); 1] = [("CHAT_WEBHOOK_NETWORKS", "127.0.0.0/8")
 
 /// What a receiver does with its first request.
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+pub(crate) enum Fault {
     Status500,
     Redirect,
     Close,
@@ -31,7 +31,7 @@ enum Fault {
 }
 
 /// A server that accepts every request but the first.
-struct Receiver {
+pub(crate) struct Receiver {
     port: u16,
     received: Arc<Mutex<Received>>,
 }
@@ -46,7 +46,7 @@ struct Received {
 }
 
 impl Receiver {
-    async fn start(fault: Fault) -> Self {
+    pub(crate) async fn start(fault: Fault) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await;
         let listener = listener.expect("loopback has a free port");
         let port = listener.local_addr().expect("its address").port();
@@ -64,6 +64,10 @@ impl Receiver {
             }
         });
         Self { port, received }
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://127.0.0.1:{}/receive", self.port)
     }
 
     /// The positions of all events that it has accepted.
@@ -166,8 +170,9 @@ async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
         Fault::Slow,
     ] {
         let receiver = Receiver::start(fault).await;
-        let url = format!("http://127.0.0.1:{}/receive", receiver.port);
-        let webhook = create_webhook(&client, &application, &url).await.location();
+        let webhook = create_webhook(&client, &application, &receiver.url())
+            .await
+            .location();
         receivers.push((fault, receiver, webhook));
     }
     for n in 1..=MESSAGES {

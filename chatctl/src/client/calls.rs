@@ -3,14 +3,14 @@
 use super::{Client, Request, Response};
 use crate::error::Result;
 use reqwest::{Method, StatusCode};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
 use wire::{
-    Accepted, Application, ApplicationList, ApplicationWithKey, Chat, EventPage, Json, Key, List,
-    Member, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage, NewUserToken, Quota,
-    RateLimit, SearchResult, UserToken,
+    Accepted, Application, ApplicationList, ApplicationWithKey, Chat, Cursor, EventPage, Json, Key,
+    List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage, NewUserToken,
+    Profile, ProfileEdit, Quota, RateLimit, SearchResult, Unread, UserToken, WebhookEdit,
 };
 
 /// One application on one server.
@@ -18,6 +18,8 @@ pub(crate) struct ApplicationClient<'a> {
     client: &'a Client,
     token: String,
 }
+
+pub(crate) type Query = [(&'static str, String)];
 
 /// An object that is stored, or one that is accepted but not stored yet.
 #[derive(Debug)]
@@ -135,9 +137,40 @@ impl ApplicationClient<'_> {
             .await
     }
 
-    pub(crate) async fn create_chat(&self, new: &NewChat, key: &str) -> Result<Response<Accepted>> {
-        let request = create(self.path(&["chats"]), new, key);
-        self.client.send(&request).await
+    /// Also returns the number. The body is the chat, or that it was accepted.
+    pub(crate) async fn create_chat(
+        &self,
+        new: &NewChat,
+        key: &str,
+    ) -> Result<(u64, Response<Json>)> {
+        #[derive(Deserialize)]
+        struct Created {
+            number: u64,
+        }
+        let response: Response<Json> = self
+            .client
+            .send(&create(self.path(&["chats"]), new, key))
+            .await?;
+        let Created { number } = self
+            .client
+            .decode(response.status, response.body.as_str().as_bytes())?;
+        Ok((number, response))
+    }
+
+    /// A page of the list at this path of the application.
+    pub(crate) async fn page<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        query: &Query,
+        after: Option<String>,
+    ) -> Result<List<T, Cursor>> {
+        let after = after.map(|after| ("after", after));
+        self.client
+            .get(
+                self.path(path),
+                query.iter().cloned().chain(after).collect(),
+            )
+            .await
     }
 
     /// Ascending by number, starting after `after`.
@@ -162,9 +195,16 @@ impl ApplicationClient<'_> {
             .await
     }
 
-    pub(crate) async fn add_member(&self, chat: u64, user: &str) -> Result<Value> {
+    pub(crate) async fn set_member(
+        &self,
+        chat: u64,
+        user: &str,
+        edit: &MemberEdit,
+    ) -> Result<Value> {
         let path = self.chat_path(chat, &["members", user]);
-        self.client.change(Method::PUT, path, None).await
+        self.client
+            .change(Method::PUT, path, Some(Json::of(edit)))
+            .await
     }
 
     pub(crate) async fn remove_member(&self, chat: u64, user: &str) -> Result<Value> {
@@ -172,15 +212,55 @@ impl ApplicationClient<'_> {
         self.client.change(Method::DELETE, path, None).await
     }
 
-    /// A page of the members whose names come after `after`.
-    pub(crate) async fn members(
+    pub(crate) async fn profile(&self, user: &str) -> Result<Profile> {
+        self.client.get(self.path(&["users", user]), vec![]).await
+    }
+
+    pub(crate) async fn edit_profile(&self, user: &str, edit: &ProfileEdit) -> Result<Profile> {
+        self.client
+            .change(
+                Method::PUT,
+                self.path(&["users", user]),
+                Some(Json::of(edit)),
+            )
+            .await
+    }
+
+    pub(crate) async fn unread(&self, user: &str) -> Result<Unread> {
+        self.client
+            .get(self.path(&["users", user, "unread"]), vec![])
+            .await
+    }
+
+    /// PUT adds a reaction, DELETE removes it.
+    pub(crate) async fn set_reaction(
         &self,
-        chat: u64,
-        after: Option<String>,
-    ) -> Result<List<Member, String>> {
-        let query = after.map(|name| ("after", name)).into_iter().collect();
-        let path = self.chat_path(chat, &["members"]);
-        self.client.get(path, query).await
+        method: Method,
+        (chat, message): (u64, u64),
+        emoji: &str,
+        user: Option<&str>,
+    ) -> Result<Accepted> {
+        let request = Request {
+            method,
+            path: self.chat_path(
+                chat,
+                &["messages", &message.to_string(), "reactions", emoji],
+            ),
+            query: Vec::from_iter(user.map(|user| ("user", user.to_owned()))),
+            ..Request::default()
+        };
+        Ok(self.client.send(&request).await?.body)
+    }
+
+    /// Any request for the webhooks, or with more of the path for one.
+    pub(crate) async fn webhooks<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        rest: &[&str],
+        body: Option<&WebhookEdit>,
+    ) -> Result<T> {
+        let path = self.path(&[&["webhooks"], rest].concat());
+        self.client.change(method, path, body.map(Json::of)).await
     }
 
     pub(crate) async fn create_message(
@@ -191,6 +271,20 @@ impl ApplicationClient<'_> {
     ) -> Result<Response<Accepted>> {
         let request = create(self.chat_path(chat, &["messages"]), new, key);
         self.client.send(&request).await
+    }
+
+    pub(crate) async fn replies(
+        &self,
+        chat: u64,
+        to: u64,
+        after: u64,
+        limit: u64,
+    ) -> Result<MessageList> {
+        let query = [("reply_to", to), ("after", after), ("limit", limit)]
+            .map(|(name, value)| (name, value.to_string()));
+        self.client
+            .get(self.chat_path(chat, &["messages"]), query.into())
+            .await
     }
 
     /// Ascending by number, starting after `after`.

@@ -2,9 +2,11 @@
 //!
 //! Messages are written in the order of their numbers, and only up to `complete_through`: the
 //! export waits for messages that are accepted but not stored yet. A line that contains only `chat`
-//! is written for a chat without messages, and before the messages of a chat with metadata. So
-//! everything about a chat is exported except its id and times.
+//! is written for a chat without messages, and before the messages of a chat that has more than a
+//! name. Reactions follow their message, and members the messages of their chat. Profiles come
+//! last, because the first line identifies an import.
 
+use super::read_list;
 use super::tail::complete_through;
 use crate::args::ExportArguments;
 use crate::client::{ApplicationClient, MaybeStored};
@@ -16,7 +18,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use wire::{Chat, Json, Message, NewMessage, ProblemType};
+use wire::{Chat, Json, Member, MemberEdit, Message, NewMessage, ProblemType, Profile, Reaction};
 
 const PAGE: u64 = 200;
 
@@ -84,6 +86,24 @@ struct Line<'a> {
     chat: ChatOfLine<'a>,
     #[serde(flatten)]
     message: Option<MessageOfLine>,
+    #[serde(flatten)]
+    addition: Option<Addition>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Addition {
+    Reaction {
+        message: u64,
+        #[serde(flatten)]
+        reaction: Reaction,
+    },
+    Member {
+        user: String,
+        #[serde(flatten)]
+        edit: MemberEdit,
+    },
+    Profile(Profile),
 }
 
 #[derive(Serialize)]
@@ -91,6 +111,10 @@ struct ChatOfLine<'a> {
     number: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    hide_members: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     metadata: Option<&'a Json>,
 }
@@ -111,26 +135,43 @@ impl<'a> Line<'a> {
             chat: ChatOfLine {
                 number: chat.number,
                 name: chat.name.as_deref(),
+                key: chat.key.as_deref(),
+                hide_members: chat.hide_members,
                 metadata: chat.metadata.as_ref(),
             },
             message: None,
+            addition: None,
+        }
+    }
+
+    /// Has only what identifies the chat.
+    fn in_chat(chat: &'a Chat, message: Option<MessageOfLine>, addition: Option<Addition>) -> Self {
+        let chat = ChatOfLine {
+            key: None,
+            hide_members: false,
+            metadata: None,
+            ..Self::without_message(chat).chat
+        };
+        Self {
+            chat,
+            message,
+            addition,
         }
     }
 
     fn with_message(chat: &'a Chat, message: Message) -> Self {
         let number = message.number;
         let mut new = NewMessage::from(message);
-        Self {
-            chat: ChatOfLine {
-                metadata: None,
-                ..Self::without_message(chat).chat
-            },
-            message: Some(MessageOfLine {
+        let author = new.author.take();
+        Self::in_chat(
+            chat,
+            Some(MessageOfLine {
                 number,
-                author: new.author.take(),
+                author,
                 new,
             }),
-        }
+            None,
+        )
     }
 }
 
@@ -148,7 +189,7 @@ impl Export<'_> {
         loop {
             let page = self.application.chats(after, PAGE).await?;
             for chat in &page.data {
-                match self.export_chat(chat).await {
+                match self.export_chat(chat, false).await {
                     Err(Error::Refused(refusal))
                         if refusal.is(ProblemType::Gone) || refusal.is(ProblemType::NotFound) =>
                     {
@@ -161,23 +202,29 @@ impl Export<'_> {
             }
             match page.next {
                 Some(next) => after = next,
-                None => return Ok(()),
+                None => break,
             }
         }
+        let application = self.application;
+        let write = |profile| self.write(&Addition::Profile(profile));
+        read_list(application, &["users"], &[], None, write)
+            .await
+            .map(drop)
     }
 
     async fn export_chat_number(&mut self, number: u64) -> Result<()> {
         match self.application.chat(number).await? {
-            MaybeStored::Stored(chat) => self.export_chat(&chat).await,
+            MaybeStored::Stored(chat) => self.export_chat(&chat, true).await,
             MaybeStored::Processing => Err(Error::Incomplete(format!(
                 "chat {number} is accepted, but not stored yet; try again later"
             ))),
         }
     }
 
-    async fn export_chat(&mut self, chat: &Chat) -> Result<()> {
+    /// `with_profiles`: also writes those of its members.
+    async fn export_chat(&mut self, chat: &Chat, with_profiles: bool) -> Result<()> {
         let mut has_written_chat = false;
-        if chat.metadata.is_some() {
+        if chat.metadata.is_some() || chat.key.is_some() || chat.hide_members {
             self.write(&Line::without_message(chat))?;
             has_written_chat = true;
         }
@@ -193,7 +240,11 @@ impl Export<'_> {
                 .into_iter()
                 .take_while(|message| message.number <= complete_through)
             {
+                let with_reactions = Some(message.number).filter(|_| !message.reactions.is_empty());
                 self.write(&Line::with_message(chat, message))?;
+                if let Some(message) = with_reactions {
+                    self.export_reactions(chat, message).await?;
+                }
                 has_written_chat = true;
                 self.messages += 1;
             }
@@ -219,10 +270,78 @@ impl Export<'_> {
         if !has_written_chat {
             self.write(&Line::without_message(chat))?;
         }
-        Ok(())
+        self.export_members(chat, with_profiles).await
     }
 
-    fn write(&mut self, line: &Line<'_>) -> Result<()> {
+    async fn export_reactions(&mut self, chat: &Chat, message: u64) -> Result<()> {
+        let application = self.application;
+        let path = [
+            "chats",
+            &chat.number.to_string(),
+            "messages",
+            &message.to_string(),
+            "reactions",
+        ];
+        let write = |reaction| {
+            self.write(&Line::in_chat(
+                chat,
+                None,
+                Some(Addition::Reaction { message, reaction }),
+            ))
+        };
+        match read_list(application, &path, &[], None, write).await {
+            // The message was deleted meanwhile.
+            Err(Error::Refused(refusal)) if refusal.is(ProblemType::Gone) => Ok(()),
+            read => read.map(drop),
+        }
+    }
+
+    async fn export_members(&mut self, chat: &Chat, with_profiles: bool) -> Result<()> {
+        if chat.members_count == 0 {
+            return Ok(());
+        }
+        let application = self.application;
+        let write = |member: Member| {
+            let Member {
+                user,
+                role,
+                read_through,
+                muted,
+                name,
+                image,
+                metadata,
+            } = member;
+            if with_profiles && (name.is_some() || image.is_some() || metadata.is_some()) {
+                self.write(&Addition::Profile(Profile {
+                    user: user.clone(),
+                    name,
+                    image,
+                    metadata,
+                }))?;
+            }
+            let edit = MemberEdit {
+                role: Some(role.as_str().to_owned()),
+                read_through: Some(read_through),
+                muted,
+            };
+            self.write(&Line::in_chat(
+                chat,
+                None,
+                Some(Addition::Member { user, edit }),
+            ))
+        };
+        read_list(
+            application,
+            &["chats", &chat.number.to_string(), "members"],
+            &[],
+            None,
+            write,
+        )
+        .await
+        .map(drop)
+    }
+
+    fn write(&mut self, line: &impl Serialize) -> Result<()> {
         let mut text = serde_json::to_vec(line).expect("the value has a JSON form");
         text.push(b'\n');
         self.out
@@ -271,7 +390,7 @@ mod tests {
         let without_message = serde_json::to_string(&Line::without_message(&chat)).unwrap();
         let line = parse(without_message.as_bytes()).unwrap();
         assert_eq!(
-            (line.chat.metadata, line.message),
+            (line.chat.new.metadata, line.message),
             (chat.metadata.clone(), None)
         );
     }

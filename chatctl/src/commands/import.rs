@@ -4,21 +4,22 @@
 //! than a request is retried, the import ends. Running the same command again continues it.
 
 use crate::args::ImportArguments;
-use crate::client::{ApplicationClient, Response};
+use crate::client::ApplicationClient;
 use crate::error::{Error, Result};
 use crate::import::input::Input;
-use crate::import::item::{InputLine, Item};
+use crate::import::item::{InputLine, Item, Place};
 use crate::import::keys::ImportKeys;
 use crate::import::report::Report;
-use crate::import::scheduler::{OutgoingMessage, QueueId, Scheduler, Step};
-use crate::import::write::{WrittenMessage, write_message};
+use crate::import::scheduler::{OutgoingAddition, OutgoingMessage, QueueId, Scheduler, Step};
+use crate::import::write::{
+    WrittenChat, WrittenMessage, write_addition, write_chat, write_message,
+};
 use crate::output::{Output, print_error};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::FuturesUnordered;
 use std::io;
 use tokio::sync::mpsc;
-use wire::Accepted;
 
 pub(crate) async fn import(
     application: &ApplicationClient<'_>,
@@ -77,7 +78,7 @@ struct Import<'a> {
     scheduler: Scheduler,
     report: Report,
     requests: FuturesUnordered<BoxFuture<'a, FinishedRequest>>,
-    /// How many of the `requests` create messages.
+    /// How many of the `requests` create no chat.
     messages_in_flight: usize,
     /// Maximum of `messages_in_flight`.
     parallel: usize,
@@ -85,7 +86,8 @@ struct Import<'a> {
 }
 
 enum FinishedRequest {
-    Chat(QueueId, Result<Response<Accepted>>),
+    Chat(QueueId, Result<WrittenChat>),
+    Addition(Box<OutgoingAddition>, Result<()>),
     Message(Box<OutgoingMessage>, Result<WrittenMessage>),
 }
 
@@ -147,7 +149,7 @@ impl Import<'_> {
         {
             self.is_creating_chat = true;
             let (application, key) = (self.application, self.keys().chat(&chat));
-            let request = async move { application.create_chat(&new, &key).await };
+            let request = async move { write_chat(application, new, &key).await };
             self.requests.push(
                 request
                     .map(move |result| FinishedRequest::Chat(queue, result))
@@ -159,6 +161,7 @@ impl Import<'_> {
         {
             match step {
                 Step::Send(message) => self.send(message),
+                Step::Add(addition) => self.send_addition(addition),
                 Step::Refuse {
                     place,
                     bytes,
@@ -179,21 +182,47 @@ impl Import<'_> {
         self.requests.push(request.boxed());
     }
 
+    fn send_addition(&mut self, outgoing: OutgoingAddition) {
+        self.messages_in_flight += 1;
+        let application = self.application;
+        let request = async move {
+            let result =
+                write_addition(application, outgoing.chat_number, &outgoing.addition).await;
+            FinishedRequest::Addition(Box::new(outgoing), result)
+        };
+        self.requests.push(request.boxed());
+    }
+
     fn handle_result(&mut self, finished: FinishedRequest) -> Result<()> {
         match finished {
             FinishedRequest::Chat(queue, result) => {
                 self.is_creating_chat = false;
                 let result = separate_refusal(result)?;
-                if let Ok(response) = &result {
+                if let Ok(chat) = &result {
+                    if let Some(key) = &chat.taken_key {
+                        let place = Place::file(&format!("the new chat {}", chat.number));
+                        self.report.change(
+                            place,
+                            format!("has no key, because another chat has '{key}'"),
+                        );
+                    }
                     let counts = &mut self.report.counts;
-                    *(if response.replayed {
+                    *(if chat.already_there {
                         &mut counts.chats_already_there
                     } else {
                         &mut counts.chats_created
                     }) += 1;
                 }
                 self.scheduler
-                    .chat_finished(queue, result.map(|response| response.body.number));
+                    .chat_finished(queue, result.map(|chat| chat.number));
+            }
+            FinishedRequest::Addition(outgoing, result) => {
+                self.messages_in_flight -= 1;
+                match separate_refusal(result)? {
+                    Ok(()) => self.report.count(&outgoing.addition, outgoing.bytes),
+                    Err(reason) => self.report.refuse(&outgoing.place, outgoing.bytes, &reason),
+                }
+                self.scheduler.message_finished(outgoing.queue, None, None);
             }
             FinishedRequest::Message(outgoing, result) => {
                 self.messages_in_flight -= 1;

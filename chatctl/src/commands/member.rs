@@ -1,11 +1,13 @@
 //! `chatctl token` and `chatctl member`: users of an application, and which chats they can access.
 
+use super::print_list;
 use crate::args::MemberCommand;
 use crate::client::ApplicationClient;
 use crate::error::Result;
 use crate::output::Output;
+use crate::render;
 use serde_json::json;
-use wire::NewUserToken;
+use wire::{MemberEdit, NewUserToken};
 
 pub(crate) async fn token(
     application: &ApplicationClient<'_>,
@@ -22,9 +24,25 @@ pub(crate) async fn run(
     command: MemberCommand,
 ) -> Result<()> {
     match command {
-        MemberCommand::Add { chat, user } => {
+        MemberCommand::Add {
+            chat,
+            user,
+            role,
+            read_through,
+            muted,
+        } => {
             let chat = chat.number;
-            application.add_member(chat, &user).await?;
+            application
+                .set_member(
+                    chat,
+                    &user,
+                    &MemberEdit {
+                        role,
+                        read_through,
+                        muted,
+                    },
+                )
+                .await?;
             output.print(&json!({ "chat_number": chat, "user": user }), |_| {
                 format!("{user} is a member of chat {chat}")
             })
@@ -37,15 +55,8 @@ pub(crate) async fn run(
             })
         }
         MemberCommand::List { chat } => {
-            let mut after = None;
-            loop {
-                let members = application.members(chat.number, after).await?;
-                output.print_all(&members.data, |_, member| member.user.clone())?;
-                match members.next {
-                    Some(next) => after = Some(next),
-                    None => return Ok(()),
-                }
-            }
+            let path = ["chats", &chat.number.to_string(), "members"];
+            print_list(application, output, &path, &[], None, render::member_line).await
         }
     }
 }

@@ -49,7 +49,12 @@ pub(crate) async fn list(
     output: &Output,
     arguments: &ListArguments,
 ) -> Result<()> {
-    let ListArguments { chat, page, before } = arguments;
+    let ListArguments {
+        chat,
+        page,
+        before,
+        reply_to,
+    } = arguments;
     if let Some(before) = before {
         let messages = application
             .messages_before(chat.number, *before, page.limit)
@@ -57,8 +62,10 @@ pub(crate) async fn list(
         return output.print_all(&messages.data, render::message);
     }
     let read = async |after, limit| {
-        let MessageList { data, next, .. } =
-            application.messages(chat.number, after, limit).await?;
+        let MessageList { data, next, .. } = match reply_to {
+            Some(to) => application.replies(chat.number, *to, after, limit).await?,
+            None => application.messages(chat.number, after, limit).await?,
+        };
         Ok(List { data, next })
     };
     print_pages(output, page, read, render::message).await

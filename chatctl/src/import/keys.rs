@@ -71,6 +71,7 @@ fn chat_bytes(chat: &ChatId) -> Vec<u8> {
     match chat {
         ChatId::Number(number) => format!("number {number}").into_bytes(),
         ChatId::Name(name) => format!("name {name}").into_bytes(),
+        ChatId::None => Vec::new(),
     }
 }
 

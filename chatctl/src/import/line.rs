@@ -2,23 +2,24 @@
 //! name the field. Limits, such as lengths, are checked by the server.
 
 use model::Number;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use wire::{Json, NewMessage};
+use wire::{Json, MemberEdit, NewChat, NewMessage, ProfileEdit, Reaction};
 
 /// A parsed line.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Line {
     pub(crate) chat: ChatOfLine,
-    /// `None`: the line contains only a chat.
+    /// At most one of these two is set.
     pub(crate) message: Option<MessageOfLine>,
+    pub(crate) addition: Option<Addition>,
 }
 
 #[derive(Debug, PartialEq)]
 pub(crate) struct ChatOfLine {
     pub(crate) id: ChatId,
-    pub(crate) name: Option<String>,
-    pub(crate) metadata: Option<Json>,
+    pub(crate) new: NewChat,
 }
 
 /// Identifies a chat within the file: by its number, or by its name if it has no number.
@@ -26,6 +27,16 @@ pub(crate) struct ChatOfLine {
 pub(crate) enum ChatId {
     Number(u64),
     Name(String),
+    /// For the lines of profiles, which belong to no chat.
+    None,
+}
+
+/// What a line can contain instead of a message. Its numbers of messages are those of the file.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Addition {
+    Reaction(u64, Reaction),
+    Member(String, MemberEdit),
+    Profile(String, ProfileEdit),
 }
 
 /// A message whose `reply_to` is still a number of the file.
@@ -47,7 +58,22 @@ pub(crate) fn parse(text: &[u8]) -> Result<Line, String> {
         .map_err(|error| format!("not JSON: {}", without_line_number(&error)))?;
     let mut fields = Fields::of(&line, "")
         .ok_or_else(|| format!("is {}; write one JSON object per line", kind(&line)))?;
-    let chat = chat(&mut fields)?;
+    let addition = addition(&mut fields)?;
+    let chat = match addition {
+        Some(Addition::Profile(..)) => ChatOfLine {
+            id: ChatId::None,
+            new: NewChat::default(),
+        },
+        _ => chat(&mut fields)?,
+    };
+    if addition.is_some() {
+        fields.finish_as("cannot be in the same line as a profile, a member or a reaction; write a line for each")?;
+        return Ok(Line {
+            chat,
+            message: None,
+            addition,
+        });
+    }
     let number = fields.number("number")?;
     let author = fields.string("author")?;
     let content = fields.string("content")?;
@@ -62,24 +88,64 @@ pub(crate) fn parse(text: &[u8]) -> Result<Line, String> {
     fields.finish()?;
     let is_message = has_text_or_number || new != NewMessage::text("");
     let message = is_message.then_some(MessageOfLine { number, new });
-    Ok(Line { chat, message })
+    Ok(Line {
+        chat,
+        message,
+        addition,
+    })
 }
 
 fn chat(fields: &mut Fields) -> Result<ChatOfLine, String> {
-    let object = fields
-        .object("chat")?
+    let mut fields = fields
+        .nested("chat", "chat.")?
         .ok_or("chat: is missing; write {\"name\":\"..\"} or {\"number\":1}")?;
-    let mut fields = Fields::of(&object, "chat.").ok_or("chat: cannot be read as an object")?;
     let number = fields.number("number")?;
-    let name = fields.string("name")?;
-    let metadata = fields.object("metadata")?;
+    let new = NewChat {
+        name: fields.string("name")?,
+        metadata: fields.object("metadata")?,
+        key: fields.string("key")?,
+        hide_members: fields
+            .typed("hide_members", "true or false")?
+            .unwrap_or(false),
+        members: Vec::new(),
+    };
     fields.finish()?;
-    let id = match (number, &name) {
+    let id = match (number, &new.name) {
         (Some(number), _) => ChatId::Number(number),
         (None, Some(name)) => ChatId::Name(name.clone()),
         (None, None) => return Err("chat: has neither number nor name; add one of them".into()),
     };
-    Ok(ChatOfLine { id, name, metadata })
+    Ok(ChatOfLine { id, new })
+}
+
+fn addition(line: &mut Fields) -> Result<Option<Addition>, String> {
+    let (addition, fields) = if let Some(mut fields) = line.nested("reaction", "reaction.")? {
+        let message = fields
+            .number("message")?
+            .ok_or("reaction.message: is missing; add it")?;
+        let reaction = Reaction {
+            emoji: fields.required("emoji")?,
+            user: fields.required("user")?,
+        };
+        (Addition::Reaction(message, reaction), fields)
+    } else if let Some(mut fields) = line.nested("member", "member.")? {
+        let edit = MemberEdit {
+            role: fields.string("role")?,
+            read_through: fields.typed("read_through", "a whole number")?,
+            muted: fields.typed("muted", "true or false")?,
+        };
+        (Addition::Member(fields.required("user")?, edit), fields)
+    } else if let Some(mut fields) = line.nested("profile", "profile.")? {
+        let edit = ProfileEdit {
+            name: fields.string("name")?.map(Some),
+            image: fields.string("image")?.map(Some),
+            metadata: fields.object("metadata")?,
+        };
+        (Addition::Profile(fields.required("user")?, edit), fields)
+    } else {
+        return Ok(None);
+    };
+    fields.finish().map(|()| Some(addition))
 }
 
 /// The fields of a JSON object. They are taken out one by one, and `finish` fails if any are left.
@@ -101,13 +167,34 @@ impl Fields {
         value.filter(|value| value.as_str() != "null")
     }
 
-    fn string(&mut self, field: &str) -> Result<Option<String>, String> {
+    fn typed<T: DeserializeOwned>(
+        &mut self,
+        field: &str,
+        expected: &str,
+    ) -> Result<Option<T>, String> {
         let Some(value) = self.take(field) else {
             return Ok(None);
         };
-        let text = serde_json::from_str(value.as_str());
-        text.map(Some)
-            .map_err(|_| self.wrong_type(field, &value, "a string"))
+        let typed = serde_json::from_str(value.as_str());
+        typed
+            .map(Some)
+            .map_err(|_| self.wrong_type(field, &value, expected))
+    }
+
+    fn string(&mut self, field: &str) -> Result<Option<String>, String> {
+        self.typed(field, "a string")
+    }
+
+    fn required(&mut self, field: &str) -> Result<String, String> {
+        self.string(field)?
+            .ok_or_else(|| format!("{}{field}: is missing; add it", self.path))
+    }
+
+    fn nested(&mut self, field: &str, path: &'static str) -> Result<Option<Self>, String> {
+        let fields = |object| {
+            Self::of(&object, path).ok_or_else(|| format!("{field}: cannot be read as an object"))
+        };
+        self.object(field)?.map(fields).transpose()
     }
 
     fn object(&mut self, field: &str) -> Result<Option<Json>, String> {
@@ -134,9 +221,13 @@ impl Fields {
     }
 
     fn finish(self) -> Result<(), String> {
+        self.finish_as("is not a field of this format; leave it out")
+    }
+
+    fn finish_as(self, problem: &str) -> Result<(), String> {
         match self.object.keys().next() {
             Some(field) => Err(format!(
-                "{}{}: is not a field of this format; leave it out",
+                "{}{}: {problem}",
                 self.path,
                 // Control characters could change the terminal that shows this.
                 field.chars().take(40).collect::<String>().escape_debug()
@@ -191,13 +282,16 @@ mod tests {
         };
         let chat = ChatOfLine {
             id: ChatId::Number(7),
-            name: Some("billing".into()),
-            metadata: None,
+            new: NewChat {
+                name: Some("billing".into()),
+                ..NewChat::default()
+            },
         };
         assert_eq!(
             line,
             Ok(Line {
                 chat,
+                addition: None,
                 message: Some(MessageOfLine {
                     number: Some(12),
                     new

@@ -18,6 +18,14 @@ impl Renumbering {
         (offset < length).then(|| new_first + offset)
     }
 
+    /// The new number of the last message up to `number`; 0 if there is none.
+    pub(super) fn new_position(&self, number: u64) -> u64 {
+        let run = self.runs.range(..=number).next_back();
+        run.map_or(0, |(first, (length, new_first))| {
+            new_first + (number - first).min(length - 1)
+        })
+    }
+
     /// Whether remembering this number needs another run.
     pub(super) fn needs_run(&self, number: u64, new_number: u64) -> bool {
         !self.continues(number, new_number)

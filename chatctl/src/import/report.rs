@@ -2,12 +2,14 @@
 //! was changed and a summary.
 
 use super::item::Place;
+use super::line::Addition;
 use crate::error::Result;
 use crate::output::Output;
 use crate::render::{count, escape};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// How many changes are listed. All are counted.
 const MAX_LISTED: usize = 1000;
@@ -26,6 +28,9 @@ pub(crate) struct Counts {
     pub(crate) refused: u64,
     pub(crate) chats_created: u64,
     pub(crate) chats_already_there: u64,
+    /// The reactions, members and profiles that were set, by this run or again.
+    #[serde(flatten)]
+    additions: BTreeMap<&'static str, u64>,
 }
 
 pub(crate) struct Report {
@@ -66,6 +71,16 @@ impl Report {
         if done.is_multiple_of(64) {
             self.bar.set_message(count(done, "message"));
         }
+    }
+
+    pub(crate) fn count(&mut self, addition: &Addition, bytes: u64) {
+        let kind = match addition {
+            Addition::Reaction(..) => "reactions",
+            Addition::Member(..) => "members",
+            Addition::Profile(..) => "profiles",
+        };
+        *self.counts.additions.entry(kind).or_default() += 1;
+        self.advance(bytes);
     }
 
     pub(crate) fn refuse(&mut self, place: &Place, bytes: u64, reason: &str) {
@@ -115,12 +130,16 @@ fn summary(counts: &Counts) -> String {
         refused,
         chats_created,
         chats_already_there,
+        additions,
     } = counts;
+    let addition =
+        |(kind, n): (&&str, &u64)| format!("; {} set", count(*n, kind.trim_end_matches('s')));
+    let additions: String = additions.iter().map(addition).collect();
     let lines = count(*lines, "line");
     let imported = count(*imported, "message");
     let created = count(*chats_created, "chat");
     format!(
         "{lines}: {imported} imported, {already_there} already there, {changed} changed, {refused} refused; \
-         {created} created, {chats_already_there} already there"
+         {created} created, {chats_already_there} already there{additions}"
     )
 }

@@ -6,7 +6,7 @@
 //! reports their results.
 
 use super::item::Place;
-use super::line::{ChatId, ChatOfLine, MessageOfLine, parse};
+use super::line::{Addition, ChatId, ChatOfLine, MessageOfLine, parse};
 use super::renumber::Renumbering;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -65,6 +65,8 @@ struct WaitingLine {
 pub(crate) enum Step {
     /// Send this message, then call `message_finished`.
     Send(OutgoingMessage),
+    /// Send this, then call `message_finished` without numbers.
+    Add(OutgoingAddition),
     /// The line cannot be sent. Do not call `message_finished`.
     Refuse {
         place: Place,
@@ -88,6 +90,16 @@ pub(crate) struct OutgoingMessage {
     /// The new number of the message that this one replies to. `None` if that was not imported
     /// before this line.
     pub(crate) reply_to: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(crate) struct OutgoingAddition {
+    pub(crate) queue: QueueId,
+    pub(crate) place: Place,
+    pub(crate) bytes: u64,
+    pub(crate) chat_number: u64,
+    /// With the numbers that the server gave to the messages.
+    pub(crate) addition: Addition,
 }
 
 impl Scheduler {
@@ -145,7 +157,7 @@ impl Scheduler {
             queue.waiting = VecDeque::new();
         }
         let step = queue.step(id, line);
-        queue.has_message_in_flight = matches!(step, Step::Send(_));
+        queue.has_message_in_flight = matches!(step, Step::Send(_) | Step::Add(_));
         self.update_ready(id);
         Some(step)
     }
@@ -178,17 +190,15 @@ impl Scheduler {
         let id = QueueId(self.queues.len());
         let chat_id = Arc::new(chat.id);
         self.by_chat.insert(Arc::clone(&chat_id), id);
-        self.chats_to_create.push_back((
-            id,
-            NewChat {
-                name: chat.name,
-                metadata: chat.metadata,
-                ..NewChat::default()
-            },
-        ));
+        let state = if *chat_id == ChatId::None {
+            ChatState::Created(0)
+        } else {
+            self.chats_to_create.push_back((id, chat.new));
+            ChatState::NotCreated
+        };
         self.queues.push(ChatQueue {
             chat: chat_id,
-            state: ChatState::NotCreated,
+            state,
             waiting: VecDeque::new(),
             has_message_in_flight: false,
             is_ready: false,
@@ -212,6 +222,24 @@ impl Scheduler {
 }
 
 impl ChatQueue {
+    fn renumbered(&self, mut addition: Addition) -> Result<Addition, String> {
+        match &mut addition {
+            Addition::Reaction(message, _) => {
+                let missing = format!(
+                    "reaction.message: {message} was not imported before this line; write the message first"
+                );
+                *message = self.numbers.new_number(*message).ok_or(missing)?;
+            }
+            Addition::Member(_, edit) => {
+                edit.read_through = edit
+                    .read_through
+                    .map(|through| self.numbers.new_position(through))
+            }
+            Addition::Profile(..) => {}
+        }
+        Ok(addition)
+    }
+
     fn step(&self, id: QueueId, line: WaitingLine) -> Step {
         let WaitingLine { place, bytes, text } = line;
         let refuse = |place, reason| Step::Refuse {
@@ -229,6 +257,18 @@ impl ChatQueue {
             }
         };
         let parsed = parse(&text).expect("the line was parsed when it was added");
+        if let Some(addition) = parsed.addition {
+            return match self.renumbered(addition) {
+                Ok(addition) => Step::Add(OutgoingAddition {
+                    queue: id,
+                    place,
+                    bytes,
+                    chat_number,
+                    addition,
+                }),
+                Err(reason) => refuse(place, reason),
+            };
+        }
         let Some(message) = parsed.message else {
             return Step::Skip { bytes };
         };
@@ -299,7 +339,7 @@ mod tests {
                     scheduler.message_finished(outgoing.queue, outgoing.message.number, new_number);
                 }
                 Step::Refuse { place, reason, .. } => refused.push((place.line, reason)),
-                Step::Skip { .. } => {}
+                Step::Skip { .. } | Step::Add(_) => {}
             }
         }
         (received, refused)

@@ -1,16 +1,21 @@
-//! Writes one message of an import. That is one request, except for what the server does not
-//! accept:
+//! Writes one line of an import. That is one request, except for what the server does not accept:
 //!
+//! - A chat whose key is taken is created without it.
 //! - A text that is too long continues in the messages after it.
 //! - A deleted message takes the place of one without text, and of one that was not imported but
 //!   has replies.
 
 use super::keys::ImportKeys;
+use super::line::Addition;
 use super::scheduler::OutgoingMessage;
-use crate::client::{ApplicationClient, Response};
+use crate::client::{ApplicationClient, MaybeStored, Response};
 use crate::error::{Error, Refusal, Result};
 use model::Content;
-use wire::{Accepted, NewMessage, ProblemType};
+use reqwest::{Method, StatusCode};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+use wire::Reaction;
+use wire::{Accepted, NewChat, NewMessage, ProblemType};
 
 /// How many characters the server accepts in a message.
 const LONGEST_TEXT: usize = Content::MAX_CHARACTERS;
@@ -36,6 +41,74 @@ pub(crate) async fn write_message(
         outgoing,
     };
     writer.write().await
+}
+
+pub(crate) struct WrittenChat {
+    pub(crate) number: u64,
+    /// Whether an earlier run had created the chat.
+    pub(crate) already_there: bool,
+    /// The key that it did not get.
+    pub(crate) taken_key: Option<String>,
+}
+
+pub(crate) async fn write_chat(
+    application: &ApplicationClient<'_>,
+    mut new: NewChat,
+    key: &str,
+) -> Result<WrittenChat> {
+    let ((mut number, mut response), mut taken_key) =
+        (application.create_chat(&new, key).await?, None);
+    // The other chat must not get these messages and members.
+    if response.status == StatusCode::OK {
+        taken_key = new.key.take();
+        (number, response) = application
+            .create_chat(&new, &format!("{key}-without-key"))
+            .await?;
+    }
+    Ok(WrittenChat {
+        number,
+        already_there: response.replayed,
+        taken_key,
+    })
+}
+
+pub(crate) async fn write_addition(
+    application: &ApplicationClient<'_>,
+    chat: u64,
+    addition: &Addition,
+) -> Result<()> {
+    match addition {
+        Addition::Reaction(message, Reaction { emoji, user }) => application
+            .set_reaction(Method::PUT, (chat, *message), emoji, Some(user))
+            .await
+            .map(drop),
+        Addition::Member(user, edit) => {
+            // The server lowers a position to the last message that is stored.
+            if let Some(through) = edit.read_through.filter(|through| *through > 0) {
+                wait_until_stored(application, chat, through).await?;
+            }
+            application.set_member(chat, user, edit).await.map(drop)
+        }
+        Addition::Profile(user, edit) => application.edit_profile(user, edit).await.map(drop),
+    }
+}
+
+async fn wait_until_stored(
+    application: &ApplicationClient<'_>,
+    chat: u64,
+    number: u64,
+) -> Result<()> {
+    let started = Instant::now();
+    while started.elapsed() < application.retry_for().max(Duration::from_secs(1)) {
+        match application.message(chat, number).await {
+            Ok(MaybeStored::Processing) => sleep(Duration::from_millis(200)).await,
+            Err(Error::Refused(refusal)) if refusal.is(ProblemType::Gone) => return Ok(()),
+            read => return read.map(drop),
+        }
+    }
+    Err(Error::Incomplete(format!(
+        "message {number} of chat {chat} is accepted, but not stored yet"
+    )))
 }
 
 struct Writer<'a> {

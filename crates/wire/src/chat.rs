@@ -95,7 +95,7 @@ pub struct DeletedChat {
 }
 
 /// The request that creates a chat.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, PartialEq, Serialize)]
 pub struct NewChat {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,

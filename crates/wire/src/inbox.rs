@@ -4,7 +4,7 @@ use crate::{Chat, Cursor, Json, Message, OpenEnum, Role, Users};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Inbox {
     pub data: Vec<MemberChat>,

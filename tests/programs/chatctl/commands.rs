@@ -346,7 +346,10 @@ async fn a_token_gives_access_to_the_chats_of_which_its_user_is_a_member() {
     chatctl.run_ok(&["chat", "create"]);
     let add = ["member", "add", "--chat", "1", "ada"];
     assert_eq!(chatctl.run_ok(&add), "ada is a member of chat 1\n");
-    assert_eq!(chatctl.run_ok(&["member", "list", "--chat", "1"]), "ada\n");
+    assert_eq!(
+        chatctl.run_ok(&["member", "list", "--chat", "1"]),
+        "ada  member, read through #0\n"
+    );
     let token = chatctl.run_ok(&["token", "ada", "--expires-in", "60"]);
     let send = ["send", "--chat", "1", "hello", "--key", token.trim()];
     chatctl.run_ok(&send);
