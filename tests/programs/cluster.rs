@@ -49,6 +49,7 @@ pub(crate) async fn kill_processes_under_load(creates: u64, max_kills: u64) -> u
 pub(crate) async fn kill_processes_of(cluster: Cluster, creates: u64, max_kills: u64) -> usize {
     let seed = Seed::of_this_run();
     let mut system = ClusterUnderLoad::on(cluster, seed, Load::new(creates)).await;
+    system.writers.add_users(seed).await;
     let mut rng = seed.rng(u64::from(CLIENTS));
     let started = Instant::now();
     let mut kills = 0;

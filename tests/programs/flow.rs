@@ -10,6 +10,7 @@ mod earlier_systems;
 mod idempotency;
 mod keys;
 mod lists;
+mod marketplace;
 mod messages;
 mod search;
 
@@ -44,7 +45,7 @@ async fn the_whole_flow_works_with_keys() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with_keys(&dir.path().join("data")).await;
     check_everything(&program.addresses).await;
-    keys::keys_give_access_until_they_are_revoked(&Client::new(&program.addresses).await).await;
+    check_with_keys(&program.addresses).await;
     program.stop().await;
 }
 
@@ -58,8 +59,14 @@ pub(crate) async fn check_on_cluster(database: Database) {
         return;
     };
     check_everything(&cluster.addresses()).await;
-    keys::keys_give_access_until_they_are_revoked(&Client::new(&cluster.addresses()).await).await;
+    check_with_keys(&cluster.addresses()).await;
     cluster.stop().await;
+}
+
+async fn check_with_keys(addresses: &Addresses) {
+    let admin = Client::new(addresses).await;
+    keys::keys_give_access_until_they_are_revoked(&admin).await;
+    marketplace::a_marketplace_has_all_that_it_needs(&admin).await;
 }
 
 /// Runs all checks on a system that no other test uses, and waits until it is at rest. Uses the

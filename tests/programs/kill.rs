@@ -38,6 +38,7 @@ pub(crate) async fn kill_under_load(creates: u64, min_kills: u64) -> usize {
     };
     let started = Instant::now();
     let mut system = StandaloneUnderLoad::start(&dir.path().join("data"), seed, size).await;
+    system.writers.add_users(seed).await;
     let mut kills = 0;
     while kills < min_kills {
         let next = (kills + 1) * creates / (min_kills + 1) + rng.random_range(0..100);

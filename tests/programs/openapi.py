@@ -9,16 +9,20 @@ import schemathesis
 RULES = [
     ("JSON Schema cannot restrict every text in the metadata", ".*", "contains a NUL character"),
     ("JSON Schema limits characters, not bytes, and no depth", "content|metadata", "has .* bytes|levels deep"),
-    ("regular expressions disagree on what is blank", "name|author|user|after", "is blank"),
-    ("a user is part of paths", "user|after", "white space|is a path|contains a NUL character"),
+    ("regular expressions disagree on what is blank", "name|author|user|after|members|key", "is blank"),
+    ("a user is part of paths", "user|after|members", "white space|is a path|contains a NUL character"),
     ("a message needs text or metadata", "content|metadata", "is empty|leaves the message empty"),
     ("it depends on what Unicode counts as a word", "query", "has no word|only excludes|has .* terms"),
     ("formats have no bounds", "created_at|expires_at|since|until", "is not an RFC 3339 time from 1970 on"),
     ("it depends on the clock", "created_at|expires_at", "future"),
     ("the limit is on a product", "page", "is too deep"),
-    ("cursors are opaque", "after", "is not a cursor|is not the token of an application"),
+    ("cursors are opaque", "after", "is not a cursor|belongs to another order|is not the token of an application"),
     ("ids of events are opaque", "after|Last-Event-ID", "is not the id of an event"),
-    ("parameters cannot exclude each other", "before|after|limit|order", "together with|is not a parameter of this route"),
+    ("parameters cannot exclude each other", "before|after|limit|order|key", "together with|is not a parameter of this route"),
+    ("a webhook gets either changes or unread messages", "events", "unread_after_seconds"),
+    ("an enum of thousands of emoji would bloat generated clients", "emoji", "is not one emoji"),
+    ("it depends on the credential", "user", "is missing"),
+    ("JSON Schema cannot compare one field of items", "members", "gives a user a second role"),
     ("Schemathesis removes the quotes of an entity tag", "If-Match", "is not a list of entity tags"),
     ("Schemathesis sends 0 where the pattern allows only *", "If-Match", "cannot be a tag here"),
     ("it depends on earlier requests", "keys", "has 2 active keys already"),
@@ -32,8 +36,8 @@ RULES = [
 def filter_failure(context, failure, case, response):
     kind = type(failure).__name__
     if kind == "UseAfterFree":
-        # The route /status also works for deleted messages, and a user who was removed can be added again.
-        return not case.path.endswith("/status") and "/members" not in case.path
+        # The route /status also works for deleted messages, and a member or a reaction that was removed can be added again.
+        return not case.path.endswith("/status") and "/members" not in case.path and "/reactions/" not in case.path
     if kind == "UnsupportedMethodResponse":
         # PUT is an alias of PATCH.
         return case.method.upper() != "PUT" or "patch" not in case.operation.schema[case.path]

@@ -91,7 +91,8 @@ async fn create_tenant(admin: &Client, index: usize) -> Tenant {
     let client = admin.with_key(&key);
     let chats = 1 + u64::try_from(index % 3).expect("it is small");
     for _ in 0..chats {
-        let body = json!({ "name": canary, "metadata": { &canary: canary } });
+        let body =
+            json!({ "name": canary, "metadata": { &canary: canary }, "members": ["ada", canary] });
         let chat = client
             .post(&format!("{}/chats", created.location()), body)
             .await;
@@ -105,6 +106,11 @@ async fn create_tenant(admin: &Client, index: usize) -> Tenant {
                 .expect(201);
         }
     }
+    let profile = format!("{}/users/ada", created.location());
+    client
+        .put(&profile, json!({ "name": canary }))
+        .await
+        .expect(200);
     Tenant {
         token: created.string("token").to_owned(),
         key,
@@ -128,6 +134,8 @@ async fn readable_data(tenants: &[Tenant]) -> Vec<String> {
             "chats/1",
             "chats/1/messages",
             "chats/1/gaps",
+            "chats/1/members",
+            "users/ada/chats",
             "chats/1/messages/1",
             "events?after=0-00000000",
         ] {
@@ -183,16 +191,24 @@ async fn attempt(client: &Client, (method, template): &Operation<'_>, at: Target
         .replace("{message_number}", &at.message.to_string())
         .replace("{key_id}", at.key_id)
         .replace("{webhook_id}", at.key_id)
-        .replace("{user}", "ada");
+        .replace("{user}", "ada")
+        .replace("{emoji}", "%F0%9F%91%8D?user=ada");
     if template.ends_with("/search") {
         path += &format!("?query={}", at.word);
     }
     let call = client.call(method.clone(), &path);
     let is_addressed = *template == "/api/v1/messages";
     let body = match method.as_str() {
-        _ if ["/keys", "/members", "/typing", "/secret", "/test"]
-            .iter()
-            .any(|part| template.contains(part)) =>
+        _ if [
+            "/keys",
+            "/members",
+            "/typing",
+            "/reactions",
+            "/secret",
+            "/test",
+        ]
+        .iter()
+        .any(|part| template.contains(part)) =>
         {
             None
         }

@@ -9,7 +9,7 @@ use testkit::client::Client;
 use testkit::contract::webhook_faults;
 use testkit::eventually::eventually;
 use testkit::process::Process;
-use testkit::program::Program;
+use testkit::program::{Program, WEBHOOKS_TO_LOOPBACK};
 use testkit::repository::repository;
 use testkit::response::Response;
 use testkit::skip::require_programs;
@@ -18,7 +18,6 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// A request times out after 15 seconds and is repeated after 5.
 const TIMEOUT: Duration = Duration::from_secs(60);
-const ON_LOOPBACK: [(&str, &str); 1] = [("CHAT_WEBHOOK_NETWORKS", "127.0.0.0/8")];
 
 /// What a receiver does with its first request.
 #[derive(Clone, Copy, Debug)]
@@ -70,10 +69,19 @@ impl Receiver {
         format!("http://127.0.0.1:{}/receive", self.port)
     }
 
+    /// The bodies of all requests that it has accepted.
+    pub(crate) fn accepted(&self) -> Vec<Value> {
+        self.received
+            .lock()
+            .expect("no test panics here")
+            .accepted
+            .clone()
+    }
+
     /// The positions of all events that it has accepted.
     fn positions(&self) -> Vec<u64> {
-        let received = self.received.lock().expect("no test panics here");
-        let events = received.accepted.iter().flat_map(|body| {
+        let accepted = self.accepted();
+        let events = accepted.iter().flat_map(|body| {
             assert_eq!(body["type"], "events");
             body["data"].as_array().expect("there are events")
         });
@@ -157,7 +165,7 @@ async fn wait_for_state(
 async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
     const MESSAGES: u64 = 250;
     let dir = tempfile::tempdir().unwrap();
-    let program = Program::start_with(&dir.path().join("data"), &ON_LOOPBACK).await;
+    let program = Program::start_with(&dir.path().join("data"), &[WEBHOOKS_TO_LOOPBACK]).await;
     let client = Client::new(&program.addresses).await;
     let application = client.create_application().await;
     let chat = client.create_chat_in(&application).await;
@@ -203,7 +211,7 @@ async fn a_receiver_that_fails_gets_every_change_once_it_works_again() {
 async fn a_webhook_never_reaches_the_internal_network_and_its_state_says_why() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
-    let program = Program::start_with(&data, &ON_LOOPBACK).await;
+    let program = Program::start_with(&data, &[WEBHOOKS_TO_LOOPBACK]).await;
     let client = Client::new(&program.addresses).await;
     let application = client.create_application().await;
     let receiver = Receiver::start(Fault::Close).await;
@@ -249,7 +257,7 @@ async fn the_receiver_in_the_documentation_accepts_only_signed_requests() {
     let port = listener.local_addr().unwrap().port();
     drop(listener);
     let dir = tempfile::tempdir().unwrap();
-    let program = Program::start_with(&dir.path().join("data"), &ON_LOOPBACK).await;
+    let program = Program::start_with(&dir.path().join("data"), &[WEBHOOKS_TO_LOOPBACK]).await;
     let client = Client::new(&program.addresses).await;
     let application = client.create_application().await;
     let url = format!("http://127.0.0.1:{port}/");

@@ -14,7 +14,7 @@ use crate::collector;
 use crate::eventually::eventually;
 use crate::http::http;
 use crate::process::{Process, built};
-use crate::program::ADMIN_KEY;
+use crate::program::{ADMIN_KEY, WEBHOOKS_TO_LOOPBACK};
 use crate::queues::Queues;
 use futures::future::join_all;
 use member::Member;
@@ -57,11 +57,16 @@ impl Cluster {
         Self::start_with(database, size, &[]).await
     }
 
-    /// Like `start`, but every request needs a key.
+    /// Like `start`, but every request needs a key, and a worker sends webhooks, also to loopback.
     pub async fn start_with_keys(database: Database, size: Size) -> Option<Self> {
         let keys = [("CHAT_AUTH_MODE", "keys"), ("CHAT_ADMIN_KEY", ADMIN_KEY)];
-        let mut cluster = Self::start_with(database, size, &keys).await?;
+        let mut cluster = Self::start_as(database, size, &[WEBHOOKS_TO_LOOPBACK], &keys).await?;
         cluster.admin_key = Some(ADMIN_KEY.to_owned());
+        let log = cluster.log_dir().join("webhooks-1.log");
+        let mut webhooks = Member::new(Role::Webhooks, cluster.settings.clone(), log);
+        webhooks.launch();
+        webhooks.wait_until_ready().await;
+        cluster.members.push(webhooks);
         Some(cluster)
     }
 

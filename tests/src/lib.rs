@@ -31,5 +31,6 @@ pub mod skip;
 pub mod tour;
 pub mod traffic;
 pub mod url;
+pub mod users;
 pub mod watcher;
 pub mod writers;

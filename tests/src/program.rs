@@ -8,6 +8,8 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 
+pub const WEBHOOKS_TO_LOOPBACK: (&str, &str) = ("CHAT_WEBHOOK_NETWORKS", "127.0.0.0/8");
+
 pub const ADMIN_KEY: &str = "the-key-of-the-administrator";
 
 /// Killed when dropped.
@@ -25,9 +27,13 @@ impl Program {
         Self::start_with(data_dir, &[]).await
     }
 
-    /// Like `start`, but every request needs a key.
+    /// Like `start`, but every request needs a key, and webhooks may go to loopback.
     pub async fn start_with_keys(data_dir: &Path) -> Self {
-        let keys = [("CHAT_AUTH_MODE", "keys"), ("CHAT_ADMIN_KEY", ADMIN_KEY)];
+        let keys = [
+            ("CHAT_AUTH_MODE", "keys"),
+            ("CHAT_ADMIN_KEY", ADMIN_KEY),
+            WEBHOOKS_TO_LOOPBACK,
+        ];
         let mut program = Self::start_with(data_dir, &keys).await;
         program.addresses.admin_key = Some(ADMIN_KEY.to_owned());
         program

@@ -212,7 +212,24 @@ impl LocalCopy {
         if name == "chat.created" && self.was_reset {
             self.unread_chat = Some(object.clone());
         }
-        self.keep(object);
+        match name.split('.').next() {
+            Some("reaction") => self.count_reaction(&object),
+            Some("member") => {}
+            _ => self.keep(object),
+        }
+    }
+
+    fn count_reaction(&mut self, reaction: &Value) {
+        let is_its_message = |message: &&mut Value| {
+            message["chat_number"] == reaction["chat_number"]
+                && message["number"] == reaction["message_number"]
+        };
+        let message = self.objects.values_mut().find(is_its_message);
+        let counts = message.and_then(|message| message.get_mut("reactions")?.as_object_mut());
+        if let Some((counts, emoji)) = counts.zip(reaction["emoji"].as_str()) {
+            counts.insert(emoji.to_owned(), reaction["count"].clone());
+            counts.retain(|_, count| *count != 0);
+        }
     }
 
     /// Adds or replaces an object, unless the copy has a higher revision.
@@ -223,7 +240,7 @@ impl LocalCopy {
             .to_owned();
         let known = self.objects.get(&uid);
         if known.is_none_or(|known| known["rev"].as_u64() <= object["rev"].as_u64()) {
-            self.objects.insert(uid, without_count(object));
+            self.objects.insert(uid, comparable(object));
         }
     }
 
@@ -269,10 +286,22 @@ fn is_deleted(object: &Value) -> bool {
     object.get("metadata").is_none()
 }
 
-/// New messages change the count of a chat without an event for the chat.
-fn without_count(mut object: Value) -> Value {
+/// Without the fields that change without an event of the object, and with reactions by emoji.
+fn comparable(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
-        fields.remove("messages_count");
+        for field in [
+            "messages_count",
+            "members_count",
+            "replies_count",
+            "active_at",
+            "users",
+        ] {
+            fields.remove(field);
+        }
+    }
+    if let Some(reactions) = object["reactions"].as_array() {
+        let by_emoji = |it: &Value| Some((it["emoji"].as_str()?.to_owned(), it["count"].clone()));
+        object["reactions"] = Value::Object(reactions.iter().filter_map(by_emoji).collect());
     }
     object
 }
@@ -286,8 +315,7 @@ async fn read_lists(client: &Client, application: &str) -> Option<BTreeMap<Strin
         objects.extend(read_messages(client, application, chat).await?);
     }
     let objects = chats.into_iter().chain(objects);
-    let by_id =
-        objects.map(|object| Some((object["id"].as_str()?.to_owned(), without_count(object))));
+    let by_id = objects.map(|object| Some((object["id"].as_str()?.to_owned(), comparable(object))));
     by_id.collect()
 }
 

@@ -46,6 +46,7 @@ pub struct Writers {
     current_client: watch::Sender<Option<Client>>,
     clients: Vec<JoinHandle<()>>,
     watchers: Vec<Watcher>,
+    users: Option<Users>,
     _turn: SemaphorePermit<'static>,
 }
 
@@ -75,10 +76,17 @@ impl Writers {
         Self {
             clients: clients.collect(),
             watchers: applications.into_iter().map(start_watcher).collect(),
+            users: None,
             load,
             current_client,
             _turn: turn.expect("nothing closes the semaphore"),
         }
+    }
+
+    /// Starts `Users` beside the writers. Workers must run when the writers finish.
+    pub async fn add_users(&mut self, seed: Seed) {
+        self.users =
+            Some(Users::start(self.load.clone(), self.current_client.subscribe(), seed).await);
     }
 
     /// Returns once this many creates were accepted in total.
@@ -115,6 +123,9 @@ impl Writers {
         let client = client.expect("the system is up, or no writer could have finished");
         for watcher in self.watchers {
             watcher.finish(&client).await;
+        }
+        if let Some(users) = self.users {
+            users.finish(&client).await;
         }
         self.load.history()
     }
@@ -164,3 +175,4 @@ pub fn summary(history: &[Operation]) -> String {
          {unknown} of them unknown, refused by status: {refused:?}"
     )
 }
+use crate::users::Users;

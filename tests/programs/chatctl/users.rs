@@ -3,6 +3,7 @@
 use crate::chatctl::runner::{Chatctl, Server};
 use crate::webhooks::{Fault, Receiver};
 use serde_json::{Value, json};
+use testkit::program::WEBHOOKS_TO_LOOPBACK;
 
 /// Runs a command whose arguments contain no spaces.
 fn run(chatctl: &Chatctl, command: &str) -> String {
@@ -115,9 +116,7 @@ async fn an_import_restores_keys_members_positions_reactions_and_profiles() {
 async fn a_webhook_is_created_tested_changed_and_deleted() {
     let mut server = Server::start().await;
     server.program.kill();
-    server
-        .restart(&[("CHAT_WEBHOOK_NETWORKS", "127.0.0.1")])
-        .await;
+    server.restart(&[WEBHOOKS_TO_LOOPBACK]).await;
     let chatctl = server.application("a");
     let receiver = Receiver::start(Fault::Status500).await;
     let created = chatctl.json(&["webhook", "create", &receiver.url(), "--unread-after", "60"]);

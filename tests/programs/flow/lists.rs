@@ -10,7 +10,7 @@ pub(super) async fn messages_are_listed_in_pages(client: &Client) {
     let empty = client.get(&messages).await.expect(200);
     assert_eq!(
         empty.body,
-        json!({ "data": [], "next": null, "complete_through": 0 })
+        json!({ "data": [], "next": null, "complete_through": 0, "users": {}, "my_reactions": {} })
     );
     for number in 1..=7 {
         let message = create_message(client, &chat, &format!("number {number}")).await;

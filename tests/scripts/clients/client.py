@@ -48,7 +48,7 @@ created = events_after(start, 2)
 delete_message.sync(token, chat, listed.number, client=client)
 [deleted] = events_after(created[-1].id, 1)
 types = [type(event.data) for event in [*created, deleted]]
-assert types == [models.Chat, models.Message, models.DeletedMessage], types
+assert types == [models.Chat, models.MessageWithUsers, models.DeletedMessage], types
 assert created[1].data.content == "The invoice arrived twice"
 
 # Follow a stream. The data of each of its events is JSON.

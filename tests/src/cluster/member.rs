@@ -18,6 +18,8 @@ pub enum Role {
     Chats,
     Messages,
     Indexing,
+    /// Only a cluster with keys has one.
+    Webhooks,
     /// Runs `reconcile` every second, which folds counts, purges deleted contents and explains
     /// gaps.
     Upkeep,
@@ -32,6 +34,7 @@ impl Role {
             Self::Chats => "chats",
             Self::Messages => "messages",
             Self::Indexing => "indexing",
+            Self::Webhooks => "webhooks",
             Self::Upkeep => "reconcile",
         }
     }
