@@ -12,8 +12,6 @@ use std::sync::Arc;
 
 pub(crate) const MAX_BODY_BYTES: usize = 256 * 1024;
 pub(crate) const STREAMS_PER_USER: usize = 10;
-/// Requests processed concurrently. Further requests are refused, not queued.
-const MAX_REQUESTS: usize = 1_000;
 const MIB: usize = 1024 * 1024;
 /// About four of the largest pages. Without this limit, three users who do not read could leave
 /// their application too little for such a page.
@@ -47,7 +45,7 @@ impl ApiState {
     pub(crate) fn new(ops: Ops, limiter: Arc<dyn Limiter>, settings: ApiSettings) -> Self {
         // A connection with a request cannot be closed for a new one. So one application and all
         // anonymous clients together must have fewer requests than there are connections.
-        let requests = MAX_REQUESTS.min(settings.max_connections as usize);
+        let requests = settings.max_connections as usize;
         let streams = Pool::new(PoolKind::Streams, settings.max_streams as usize);
         let response_bytes = Pool::new(PoolKind::ResponseBytes, 64 * MIB);
         let pools = Pools {

@@ -29,6 +29,7 @@ mod stack;
 mod standalone;
 mod targets;
 mod text;
+mod users;
 
 use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
@@ -81,6 +82,8 @@ enum Part {
     Live,
     /// The latency of one application beside another one that sends all that it can.
     Isolation,
+    /// Large inboxes, chats with many members, and many reactions at once.
+    Users,
 }
 
 /// How much is measured, and for how long.
@@ -172,6 +175,7 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
             Part::Accept => compare(data.path(), &workload, &mut results).await?,
             Part::Growth => growth::measure(data.path(), &workload, &mut results).await?,
             Part::Live => live::measure(data.path(), &workload, &mut results).await?,
+            Part::Users => users::measure_standalone(data.path(), &workload, &mut results).await?,
             Part::Isolation => isolation::measure(data.path(), &workload, &mut results).await?,
         }
     }

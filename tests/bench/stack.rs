@@ -23,9 +23,9 @@ mod versions;
 
 pub(crate) use unprotected::UnsafeAccept;
 
-use crate::Workload;
 use crate::report::{Run, report};
 use crate::results::Results;
+use crate::{Workload, users};
 use anyhow::Result;
 use clap::ValueEnum;
 use std::time::Instant;
@@ -65,6 +65,8 @@ enum Part {
     Live,
     /// A pass over idle chats, and the purge of a long chat.
     Upkeep,
+    /// Large inboxes, chats with many members, and many reactions at once.
+    Users,
     /// Four workers compared with one, on a slow database.
     Workers,
 }
@@ -88,6 +90,12 @@ pub(crate) async fn measure(args: StackArgs) -> Result<()> {
                 partitions::measure_backlog(&workload, args.messages, &mut results).await?
             }
             Part::Upkeep => upkeep::measure(&workload, args.rows, &mut results).await?,
+            Part::Users => {
+                crate::machine::raise_file_limit()?;
+                let system = system::System::start(users::SETTINGS).await?;
+                users::measure(system.api()?, &workload, &mut results).await?;
+                versions::versions(&system).await
+            }
             Part::Workers => partitions::measure_workers(&workload, &mut results).await?,
             Part::Drain => drain::measure(&workload, args.messages, &mut results).await?,
             Part::Fold => fold::measure(&workload, &mut results).await?,

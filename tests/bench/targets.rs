@@ -15,6 +15,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
         footprint(results),
         live(results, 5.0, 25.0),
         isolation(results),
+        users(results),
     ];
     parts.into_iter().flatten().collect()
 }
@@ -37,6 +38,36 @@ fn isolation(results: &Results) -> Vec<Row> {
     let bound = 3.0 * idle.measured + 50.0;
     let beside = AGGRESSORS.map(|name| results.row(&format!("beside {name} p99")).at_most(bound));
     [idle].into_iter().chain(beside).collect()
+}
+
+pub(crate) fn users(results: &Results) -> Vec<Row> {
+    let compare = |name, baseline, title| results.compare(name, baseline).titled(title);
+    let alone = results.median("beside no reactions p99");
+    vec![
+        compare(
+            "inbox 10000 p50",
+            "inbox 100 p50",
+            "inbox by activity, 10,000 chats beside 100",
+        )
+        .at_most(10.0),
+        results
+            .row("inbox 10000 p50")
+            .titled("inbox by activity, 10,000 chats")
+            .at_most(30.0),
+        compare(
+            "members 10000 p50",
+            "members 2 p50",
+            "storing a message, 10,000 members beside 2",
+        )
+        .at_most(1.2),
+        results
+            .row("reactions counted")
+            .titled("1,000 reactions at once, until all are counted"),
+        results.row("beside no reactions p99"),
+        results
+            .row("beside reactions p99")
+            .at_most(3.0 * alone + 50.0),
+    ]
 }
 
 fn inserts(results: &Results) -> Vec<Row> {

@@ -5,7 +5,7 @@ use super::{fold, steady};
 use crate::report::format_number;
 use crate::results::Results;
 use crate::row::Row;
-use crate::targets::{growth, large_beside_small, live};
+use crate::targets::{growth, large_beside_small, live, users};
 
 pub(crate) fn rows(results: &Results) -> Vec<Row> {
     let parts = [
@@ -26,6 +26,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
                 .at_most(3.5),
         ],
         live(results, 20.0, 100.0),
+        users(results),
     ];
     parts.into_iter().flatten().collect()
 }
