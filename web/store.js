@@ -114,6 +114,11 @@ export class Store {
         this.ranges.delete(data.chat_number);
         if (event === "member.left") this.chats.delete(data.chat_number);
         return event === "member.joined";
+      case "member.changed":
+        return data.user === this.user;
+      case "reaction.added":
+      case "reaction.removed":
+        return false;
       case "read":
         return data.user === this.user && !!chat && !this.#markRead(chat, data.read_through);
       case "typing":

@@ -36,7 +36,7 @@ const METHODS: [&str; 5] = ["get", "put", "post", "delete", "patch"];
         (name = "messages", description = "Messages of a chat."),
         (name = "search", description = "Full-text search in messages."),
         (name = "users", description = "Users of an application, who access their chats with tokens."),
-        (name = "events", description = "Changes of chats and messages, as they happen."),
+        (name = "events", description = "Changes of chats, messages, members and reactions, as they happen."),
         (name = "webhooks", description = "Servers of yours to which these changes are sent."),
         (name = "administration", description = "Across applications, with the admin key."),
     ),

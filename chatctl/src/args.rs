@@ -152,7 +152,7 @@ pub(crate) enum Command {
     Import(ImportArguments),
     /// Export chats as JSON Lines, which import can read.
     #[command(
-        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r '.content // empty'\n\nIt has the chats with their messages, reactions and members, and the profiles. It waits for accepted messages that are not stored yet, so that no message is missing."
+        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r '.content // empty'\n\nIt has the chats with their messages, reactions and members, and the profiles. It does not say which texts the backend has edited: after an import, their authors can edit them again. It waits for accepted messages that are not stored yet, so that no message is missing."
     )]
     Export(ExportArguments),
 }
@@ -179,12 +179,13 @@ Some lines are changed so that they can be imported; these are counted, and list
 - A text of more than 10,000 characters continues in the messages after it.
 - A deleted message takes the place of one without text and metadata, and of one that has replies
   but does not come before them. So these replies stay together.
-  - A chat whose key another chat has already is imported without it.
+- If another chat already has its key, a chat is imported without the key.
 
 The lines of a chat are imported in order, many chats in parallel. Each request has an idempotency
 key derived from the import's id, the chat, the line's number (or its position) and its content:
-if you rerun an interrupted import, nothing is added twice. Refused lines are reported with their
-number and reason, and the import continues; the exit code is then 1.
+if you rerun an interrupted import, nothing is added twice. Members, profiles and reactions are set
+again, which undoes later changes of them. Refused lines are reported with their number and reason,
+and the import continues; the exit code is then 1.
 
 Memory use is limited: about 64 MiB of lines, 600 bytes plus the name per chat, and 50 bytes per run
 of consecutive numbers in a chat; at most 10,000,000 such runs are kept for replies. Each message of
@@ -312,7 +313,7 @@ pub(crate) struct NewChatArguments {
     /// If a chat has this key already, print its number and change nothing.
     #[arg(long, value_name = "TEXT")]
     pub(crate) chat_key: Option<String>,
-    /// A first member; repeat it for each.
+    /// Add this user as a member; can be repeated.
     #[arg(long = "member", value_name = "USER")]
     pub(crate) members: Vec<String>,
     /// Only moderators see the other members.

@@ -127,7 +127,7 @@ impl fmt::Display for Refusal {
                 error.field, error.problem, error.fix
             )?;
         }
-        if self.is(ProblemType::Unauthenticated) || self.is(ProblemType::Forbidden) {
+        if self.is(ProblemType::Unauthenticated) {
             write!(f, " (pass the key with --key-file or CHATCTL_KEY)")?;
         }
         match instance {

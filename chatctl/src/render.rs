@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use std::fmt::Write;
 use wire::{
-    Application, Chat, Event, FoundMessage, Json, Key, Member, MemberChat, Message, Profile,
+    Application, Chat, Event, FoundMessage, InboxEntry, Json, Key, Member, Message, Profile,
     Reaction, Webhook, WebhookWithSecret,
 };
 
@@ -159,8 +159,11 @@ pub(crate) fn chat_line(painter: &Painter, chat: &Chat) -> String {
     format!(
         "{}  {}  {}",
         painter.bold(&format!("#{number}")),
-        name.as_deref()
-            .map_or_else(|| "(no name)".to_owned(), escape_line),
+        escape_line(
+            name.as_deref()
+                .or(chat.key.as_deref())
+                .unwrap_or("(no name)")
+        ),
         painter.faint(&format!(
             "{}, created {}",
             count(*messages_count, "message"),
@@ -180,7 +183,7 @@ pub(crate) fn chat(painter: &Painter, chat: &Chat) -> String {
     text
 }
 
-pub(crate) fn inbox_line(painter: &Painter, entry: &MemberChat) -> String {
+pub(crate) fn inbox_line(painter: &Painter, entry: &InboxEntry) -> String {
     let others = Some(entry.others.join(", ")).filter(|others| !others.is_empty());
     let name = entry.chat.name.clone().or(others);
     let (muted, active_at) = (
@@ -193,9 +196,18 @@ pub(crate) fn inbox_line(painter: &Painter, entry: &MemberChat) -> String {
         escape_line(name.as_deref().unwrap_or("(no name)")),
         painter.faint(&format!(
             "{} unread{muted}, active {active_at}",
-            entry.unread
+            unread_count(entry.unread)
         ))
     )
+}
+
+/// The server counts unread messages only up to a limit.
+fn unread_count(unread: u64) -> String {
+    if unread < model::InboxEntry::MAX_UNREAD {
+        unread.to_string()
+    } else {
+        format!("at least {unread}")
+    }
 }
 
 pub(crate) fn member_line(painter: &Painter, member: &Member) -> String {

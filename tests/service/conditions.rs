@@ -192,6 +192,21 @@ async fn a_condition_that_is_not_checked_is_refused() {
         }
         system.get(path).await.expect(200);
     }
+    let (member, profile) = (
+        format!("{chat}/members/ada"),
+        format!("{application}/users/ada"),
+    );
+    for (method, path) in [
+        (Method::PUT, &member),
+        (Method::DELETE, &member),
+        (Method::PUT, &profile),
+    ] {
+        let call = system.call(method, path).header("if-none-match", "*");
+        call.json(json!({}))
+            .send()
+            .await
+            .expect_invalid(&["If-None-Match"]);
+    }
 }
 
 #[tokio::test]

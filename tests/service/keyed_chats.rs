@@ -6,6 +6,11 @@ use crate::users::user;
 use futures::future::join_all;
 use http::Method;
 use serde_json::json;
+use std::time::Duration;
+
+/// Binds the key `k` to number 7, like a request that fails before it publishes.
+const BIND_KEY: &str = "INSERT INTO chats (app_id, number, external_key, name_rev, metadata_rev, state, rev, created_at, updated_at) \
+             SELECT app_id, 7, 'k', 0, 0, 0, 0, 0, 0 FROM applications";
 
 #[tokio::test]
 async fn concurrent_requests_with_one_key_get_one_chat_until_it_is_deleted() {
@@ -34,8 +39,7 @@ async fn concurrent_requests_with_one_key_get_one_chat_until_it_is_deleted() {
 async fn a_key_whose_first_request_has_failed_gets_its_chat_from_the_next() {
     let system = start_system().await;
     let application = system.create_application().await;
-    system.execute("INSERT INTO chats (app_id, number, external_key, name_rev, metadata_rev, state, rev, created_at, updated_at) \
-             SELECT app_id, 7, 'k', 0, 0, 0, 0, 0, 0 FROM applications").await;
+    system.execute(BIND_KEY).await;
     let chats = format!("{application}/chats");
     assert_eq!(system.list(&format!("{chats}?key=k")).await.len(), 0);
 
@@ -48,6 +52,21 @@ async fn a_key_whose_first_request_has_failed_gets_its_chat_from_the_next() {
         (&found.body["number"], &found.body["members_count"]),
         (&json!(7), &json!(1))
     );
+}
+
+#[tokio::test]
+async fn a_request_whose_chat_is_deleted_while_it_waits_gets_a_new_one() {
+    let system = start_system().await;
+    let chats = format!("{}/chats", system.create_application().await);
+    system.execute(BIND_KEY).await;
+    let delete = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        system.execute("UPDATE chats SET state = 1, external_key = NULL, uid = randomblob(16) WHERE number = 7").await;
+    };
+
+    let (created, ()) = tokio::join!(system.post(&chats, json!({ "key": "k" })), delete);
+
+    assert_ne!(created.expect(201).number(), 7);
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use serde_json::json;
 use testkit::client::Client;
 use testkit::eventually::eventually;
 use testkit::response::Response;
+use testkit::url::encoded;
 
 async fn react(caller: &Client, message: &str, emoji: &str) -> Response {
     caller
@@ -113,6 +114,17 @@ async fn a_reaction_needs_one_emoji_and_its_own_user_who_has_at_most_20() {
     react(&ada, &message, &face(20))
         .await
         .expect_invalid(&["emoji"]);
+
+    // Removing what was never added leaves rows, too.
+    let remove = async |emoji: char| {
+        let emoji = encoded(&emoji.to_string());
+        ada.delete(&format!("{message}/reactions/{emoji}")).await
+    };
+    for emoji in ('🐀'..).take(80) {
+        remove(emoji).await.expect(202);
+    }
+    remove('🎉').await.expect_invalid(&["emoji"]);
+    remove('😀').await.expect(202);
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "add members, name and remove moderators",
+        "add members, appoint and remove moderators",
         &[
             "PUT CHAT/members/eve",
             r#"PUT CHAT/members/bob {"role":"moderator"}"#,
@@ -58,7 +58,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ),
     ("delete the messages of others", &["DELETE CHAT/messages/2"]),
     (
-        "make members readers and back, and remove both",
+        "switch others between member and reader, or remove them",
         &[
             r#"PUT CHAT/members/bob {"role":"reader"}"#,
             r#"PUT CHAT/members/bob {"role":"member"}"#,
@@ -77,7 +77,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ),
     ("report typing", &["PUT CHAT/typing"]),
     (
-        "set the own position, mute, leave",
+        "set their own read position, mute, leave",
         &[
             r#"PUT CHAT/members/ada {"read_through":1,"muted":true}"#,
             "DELETE CHAT/members/ada",

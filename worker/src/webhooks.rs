@@ -65,7 +65,7 @@ fn pause_after(sent: Sent) -> Duration {
     match sent {
         Sent::Full => Duration::ZERO,
         Sent::Accepted => SHORT_INTERVAL,
-        Sent::Failed => POLL_INTERVAL,
+        Sent::Nothing => POLL_INTERVAL,
     }
 }
 
@@ -80,5 +80,5 @@ async fn next(requests: &mut JoinSet<model::error::Result<Sent>>) -> Option<Sent
         error,
         "sending to a webhook was interrupted; it will be retried"
     );
-    Some(Sent::Failed)
+    Some(Sent::Nothing)
 }

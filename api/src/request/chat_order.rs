@@ -1,7 +1,7 @@
 //! The parameters `order` and `after` of lists of chats.
 
 use super::fields::{Field, parse_in_range};
-use crate::request::query::{Parameter, QueryString};
+use crate::request::query::{Parameter, QueryString, not_a_cursor};
 use model::{ChatOrder, ChatPosition, InvalidValue, Millis, Number};
 use serde_json::{Value, json};
 use wire::Cursor;
@@ -13,7 +13,7 @@ pub(crate) fn read_order(query: &mut QueryString) -> ChatOrder {
         .unwrap_or(ChatOrder::Number { after: 0 });
     let after = query.optional(
         "after",
-        "`next` of the previous page, or by number any number.",
+        "`next` of the previous page. With `order=number`, any chat number works, too.",
     );
     match (order, after) {
         (order, None) => order,
@@ -63,16 +63,16 @@ enum After {
 
 impl Parameter for After {
     fn from_text(text: &str) -> Result<Self, InvalidValue> {
-        let position = |(active_at, number): (&str, &str)| {
-            Some(Self::Position(ChatPosition {
+        let Some((active_at, number)) = text.split_once('_') else {
+            return parse_in_range(text, 0..=Number::MAX.get()).map(Self::Number);
+        };
+        let position = || {
+            Some(ChatPosition {
                 active_at: Millis::new(active_at.parse().ok()?),
                 number: Number::new(number.parse().ok()?)?,
-            }))
+            })
         };
-        match text.split_once('_').and_then(position) {
-            Some(position) => Ok(position),
-            None => parse_in_range(text, 0..=Number::MAX.get()).map(Self::Number),
-        }
+        position().map(Self::Position).ok_or_else(not_a_cursor)
     }
 
     fn schema() -> Value {

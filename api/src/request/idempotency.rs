@@ -4,6 +4,7 @@
 use super::refuse_header;
 use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
+use crate::request::conditions::Unconditional;
 use axum::extract::FromRequestParts;
 use http::HeaderMap;
 use http::request::Parts;
@@ -76,7 +77,7 @@ impl<S: Sync> FromRequestParts<S> for NotReplayable {
 }
 
 /// Refuses the header for a request that is idempotent without it. The key would not be stored, so
-/// a second request with another body could not be refused.
+/// a second request with another body could not be refused. All such requests are `Unconditional`.
 pub(crate) struct AlreadyIdempotent;
 
 impl Describe for AlreadyIdempotent {}
@@ -84,7 +85,8 @@ impl Describe for AlreadyIdempotent {}
 impl<S: Sync> FromRequestParts<S> for AlreadyIdempotent {
     type Rejection = HttpProblem;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpProblem> {
+        Unconditional::from_request_parts(parts, state).await?;
         refuse_header(
             &parts.headers,
             IDEMPOTENCY_KEY,

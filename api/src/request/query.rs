@@ -24,6 +24,11 @@ const CAN_BE_EMPTY: [&str; 8] = [
     "author", "limit", "order", "page", "per_page", "since", "sort", "until",
 ];
 
+pub(crate) fn not_a_cursor() -> InvalidValue {
+    let fix = "send 'next' of the previous page unchanged, or leave it out";
+    InvalidValue::new("is not a cursor of this list", fix)
+}
+
 /// A type that can be read from the query string of a request.
 pub(crate) trait RequestQuery: Sized {
     /// If a parameter is invalid, the request is refused and the returned value is not used.

@@ -3,7 +3,7 @@
 use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::Admin;
-use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery, not_a_cursor};
 use crate::responses::ListResponse;
 use crate::state::ApiState;
 use axum::extract::State;
@@ -94,7 +94,7 @@ fn message_cursor(key: MessageKey) -> String {
 
 impl Parameter for ChatKey {
     fn from_text(text: &str) -> Result<Self, InvalidValue> {
-        chat(text).ok_or_else(invalid_cursor)
+        chat(text).ok_or_else(not_a_cursor)
     }
 }
 
@@ -102,7 +102,7 @@ impl Parameter for MessageKey {
     fn from_text(text: &str) -> Result<Self, InvalidValue> {
         let parts = text.split_at_checked(APP_DIGITS + NUMBER_DIGITS);
         let key = parts.and_then(|(first, last)| Some(chat(first)?.message(number(last)?)));
-        key.ok_or_else(invalid_cursor)
+        key.ok_or_else(not_a_cursor)
     }
 }
 
@@ -123,13 +123,6 @@ fn hex(text: &str, digits: usize) -> Option<u64> {
     } else {
         None
     }
-}
-
-fn invalid_cursor() -> InvalidValue {
-    InvalidValue::new(
-        "is not a cursor of this list",
-        "send 'next' of the previous page unchanged, or leave it out",
-    )
 }
 
 #[cfg(test)]

@@ -264,7 +264,6 @@ async fn rename_application(
     tenant: TenantRequest,
     _: NoQuery,
     _: AlreadyIdempotent,
-    _: Unconditional,
     EditBody(new): EditBody<NewApplication>,
 ) -> Result<Response, HttpProblem> {
     let application = match new {
@@ -288,7 +287,6 @@ async fn set_quota(
     _: Admin,
     _: NoQuery,
     _: AlreadyIdempotent,
-    _: Unconditional,
     ParsedBody(quota): ParsedBody<Quota>,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.set_quota(tenant.id, quota).await?;
@@ -309,7 +307,6 @@ async fn set_rate_limit(
     _: Admin,
     _: NoQuery,
     _: AlreadyIdempotent,
-    _: Unconditional,
     ParsedBody(rates): ParsedBody<Rates>,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.set_rate_limit(tenant.id, rates).await?;
@@ -402,6 +399,7 @@ async fn revoke_key(
     tenant: TenantRequest,
     SentKeyId(id): SentKeyId,
     _: NoQuery,
+    _: Unconditional,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops.revoke_key(tenant.id, &id).await?;

@@ -42,12 +42,21 @@ impl RequestBody for NewChat {
     const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
+        let about_hiding =
+            "Whether only moderators see the other members. It cannot be changed. Default: false.";
+        let about_key = "Any text of yours. If a chat has it already, that chat is returned and nothing is changed.";
         Self {
             name: fields.optional("name"),
             metadata: fields.optional("metadata"),
-hide_members: fields.about("Whether only moderators see the other members. It cannot be changed. Default: false.").optional("hide_members").unwrap_or(false),
-external_key: fields.about("Any text of yours. If a chat has it already, that chat is returned and nothing is changed.").optional("key"),
-members: fields.optional("members").map(|FirstMembers(members)| members).unwrap_or_default(),
+            hide_members: fields
+                .about(about_hiding)
+                .optional("hide_members")
+                .unwrap_or(false),
+            external_key: fields.about(about_key).optional("key"),
+            members: fields
+                .optional("members")
+                .map(|FirstMembers(members)| members)
+                .unwrap_or_default(),
         }
     }
 }
@@ -77,7 +86,7 @@ struct FirstMembers(BTreeMap<User, Role>);
 
 impl Field for FirstMembers {
     fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
-        let example = r#"send for example ["ada", {"user": "max", "role": "moderator"}]"#;
+        let example = r#"send for example ["ada", {"user": "grace", "role": "moderator"}]"#;
         let items = array(value, example)?;
         if items.len() > NewChat::MAX_MEMBERS {
             let fix = "send at most 100, and add the others with PUT ../members/{user}";
@@ -106,7 +115,7 @@ impl Field for FirstMembers {
     fn schema() -> Value {
         let user = <User as Field>::schema();
         let with_role = json!({
-            "type": "object", "properties": { "user": user, "role": Role::schema() },
+            "type": "object", "properties": { "user": user, "role": Option::<Role>::schema() },
             "required": ["user"], "additionalProperties": false,
         });
         json!({
@@ -196,8 +205,9 @@ enum AcceptedOrChat {
 
 /// Create a chat.
 ///
-/// After a 201 the chat cannot be lost, and accepts messages. With `key` or `members`, the response waits until the chat is
-/// stored, and contains it. All requests with the same `key` get the same chat, until it is deleted.
+/// After a 201 the chat cannot be lost, and accepts messages. With `key`, the response waits until the chat is
+/// stored, and contains it. All requests with the same `key` get the same chat, until it is deleted. With only `members`,
+/// the response waits as with `Prefer: wait=10`.
 #[utoipa::path(
     post,
     path = "/applications/{token}/chats",
@@ -266,7 +276,7 @@ async fn list_chats(
 ) -> Result<ListResponse, HttpProblem> {
     let page = match key {
         Some(key) => Page {
-            data: Vec::from_iter(api.ops.chat_by_key(tenant.id, &key).await?),
+            data: Vec::from_iter(api.ops.chat_by_external_key(tenant.id, &key).await?),
             next: None,
         },
         None => api.ops.chats(tenant.id, order, limit).await?,

@@ -13,7 +13,7 @@ use axum::response::Response;
 use http::StatusCode;
 use model::ChatOrder;
 use std::sync::Arc;
-use wire::{Inbox, MemberChat, MemberChatWithUsers, Unread};
+use wire::{Inbox, InboxEntry, InboxEntryWithUsers, Unread};
 
 pub(super) fn routes() -> Vec<Route> {
     routes!("users": list_chats_of_user, show_chat_of_user, show_unread)
@@ -58,11 +58,11 @@ async fn list_chats_of_user(
     let users = page
         .data
         .iter()
-        .flat_map(model::MemberChat::shown_users)
+        .flat_map(model::InboxEntry::shown_users)
         .collect();
     let profiles = api.ops.profiles_of(tenant.id, users).await?;
     let inbox = Inbox {
-        data: page.data.into_iter().map(MemberChat::from).collect(),
+        data: page.data.into_iter().map(InboxEntry::from).collect(),
         next: page.next.map(|last| cursor(order, last)),
         users: profiles.into_iter().collect(),
     };
@@ -79,7 +79,7 @@ async fn list_chats_of_user(
 #[utoipa::path(
     get,
     path = "/applications/{token}/users/{user}/chats/{chat_number}",
-    responses((status = 200, description = "The chat.", body = MemberChatWithUsers)),
+    responses((status = 200, description = "The chat.", body = InboxEntryWithUsers)),
 )]
 async fn show_chat_of_user(
     State(api): State<Arc<ApiState>>,
@@ -92,7 +92,7 @@ async fn show_chat_of_user(
         .ops
         .profiles_of(tenant.id, entry.shown_users().collect())
         .await?;
-    let shown = MemberChatWithUsers {
+    let shown = InboxEntryWithUsers {
         entry: entry.into(),
         users: profiles.into_iter().collect(),
     };

@@ -5,6 +5,7 @@ use crate::error::HttpProblem;
 use crate::request::CountsForQuota;
 use crate::request::auth::{ChatRequest, TenantRequest};
 use crate::request::body::{NoBody, ParsedBody};
+use crate::request::conditions::Unconditional;
 use crate::request::fields::{Field, Fields, RequestBody, whole_number};
 use crate::request::idempotency::AlreadyIdempotent;
 use crate::request::path::{ChatNumber, UserName};
@@ -73,11 +74,16 @@ impl RequestBody for MemberEdit {
     const CAN_BE_FORM: bool = true;
 
     fn read(fields: &mut Fields<'_>) -> Self {
+        let about_position = "It never falls, and is at most the last message. Default for a new member: the last message.";
+        let about_muted =
+            "A muted chat does not count for the badge, and causes no `message.unread`.";
         Self {
-role: fields.about("For a new member: `member`.").optional("role"),
-read_through: fields.about("It never falls, and is at most the last message. For a new member: the last message.").optional("read_through"),
-muted: fields.about("A muted chat does not count for the badge, and causes no `message.unread`.").optional("muted"),
-}
+            role: fields
+                .about("Default for a new member: `member`.")
+                .optional("role"),
+            read_through: fields.about(about_position).optional("read_through"),
+            muted: fields.about(about_muted).optional("muted"),
+        }
     }
 }
 
@@ -148,8 +154,8 @@ async fn list_members(
 
 /// Add a user to a chat, or change a member.
 ///
-/// Only the backend adds members and names moderators. Users set their own `muted` and `read_through`; moderators make
-/// members readers and back. A chat can have 100,000 members, and a user 50,000 chats.
+/// Only the backend adds members and appoints moderators. Users set their own `muted` and `read_through`; moderators switch
+/// others between `member` and `reader`. A chat can have 100,000 members, and a user 50,000 chats.
 #[utoipa::path(
     put,
     path = "/applications/{token}/chats/{chat_number}/members/{user}",
@@ -185,6 +191,7 @@ async fn remove_member(
     ChatNumber(chat): ChatNumber,
     UserName(user): UserName,
     _: NoQuery,
+    _: Unconditional,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops

@@ -7,7 +7,7 @@ use crate::request::body::NoBody;
 use crate::request::headers::ReactionHeaders;
 use crate::request::path::{MessageNumbers, PathEmoji};
 use crate::request::prefer::WaitPreference;
-use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery};
+use crate::request::query::{Parameter, ParsedQuery, QueryString, RequestQuery, not_a_cursor};
 use crate::responses::{ListResponse, done_or_accepted};
 use crate::state::ApiState;
 use axum::extract::State;
@@ -26,7 +26,10 @@ struct NamedUser(Option<User>);
 
 impl RequestQuery for NamedUser {
     fn read(query: &mut QueryString) -> Self {
-        Self(query.optional("user", "Who reacts. Required with a key."))
+        Self(query.optional(
+            "user",
+            "Who reacts. Required unless the request has a user token.",
+        ))
     }
 }
 
@@ -66,9 +69,9 @@ impl Parameter for Reaction {
                 user: User::parse(user).ok()?,
             })
         };
-        let fix = "send 'next' of the previous page unchanged, or leave it out";
-        let invalid = || InvalidValue::new("is not a cursor of this list", fix);
-        text.split_once(':').and_then(reaction).ok_or_else(invalid)
+        text.split_once(':')
+            .and_then(reaction)
+            .ok_or_else(not_a_cursor)
     }
 }
 

@@ -4,6 +4,7 @@ use super::Route;
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::{NoBody, ParsedBody};
+use crate::request::conditions::Unconditional;
 use crate::request::fields::{Field, Fields, RequestBody, array, whole_number};
 use crate::request::idempotency::{AlreadyIdempotent, NotReplayable};
 use crate::request::path::SentWebhookId;
@@ -252,6 +253,7 @@ async fn remove_webhook(
     tenant: TenantRequest,
     SentWebhookId(id): SentWebhookId,
     _: NoQuery,
+    _: Unconditional,
     _: NoBody,
 ) -> Result<Response, HttpProblem> {
     api.ops.delete_webhook(tenant.id, &id).await?;

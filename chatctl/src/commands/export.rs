@@ -3,8 +3,8 @@
 //! Messages are written in the order of their numbers, and only up to `complete_through`: the
 //! export waits for messages that are accepted but not stored yet. A line that contains only `chat`
 //! is written for a chat without messages, and before the messages of a chat that has more than a
-//! name. Reactions follow their message, and members the messages of their chat. Profiles come
-//! last, because the first line identifies an import.
+//! name. Reactions follow their message, and members the messages of their chat. A profile is
+//! never the first line, because that line identifies an import.
 
 use super::read_list;
 use super::tail::complete_through;

@@ -40,7 +40,7 @@ pub(crate) async fn import(
         scheduler: Scheduler::new(),
         report: Report::new(input.length, output.is_json()),
         requests: FuturesUnordered::new(),
-        messages_in_flight: 0,
+        lines_in_flight: 0,
         parallel: usize::from(parallel),
         is_creating_chat: false,
     };
@@ -79,8 +79,8 @@ struct Import<'a> {
     report: Report,
     requests: FuturesUnordered<BoxFuture<'a, FinishedRequest>>,
     /// How many of the `requests` create no chat.
-    messages_in_flight: usize,
-    /// Maximum of `messages_in_flight`.
+    lines_in_flight: usize,
+    /// Maximum of `lines_in_flight`.
     parallel: usize,
     is_creating_chat: bool,
 }
@@ -156,7 +156,7 @@ impl Import<'_> {
                     .boxed(),
             );
         }
-        while self.messages_in_flight < self.parallel
+        while self.lines_in_flight < self.parallel
             && let Some(step) = self.scheduler.next_step()
         {
             match step {
@@ -173,7 +173,7 @@ impl Import<'_> {
     }
 
     fn send(&mut self, outgoing: OutgoingMessage) {
-        self.messages_in_flight += 1;
+        self.lines_in_flight += 1;
         let (application, keys) = (self.application, self.keys().clone());
         let request = async move {
             let result = write_message(application, &keys, &outgoing).await;
@@ -183,7 +183,7 @@ impl Import<'_> {
     }
 
     fn send_addition(&mut self, outgoing: OutgoingAddition) {
-        self.messages_in_flight += 1;
+        self.lines_in_flight += 1;
         let application = self.application;
         let request = async move {
             let result =
@@ -217,15 +217,15 @@ impl Import<'_> {
                     .chat_finished(queue, result.map(|chat| chat.number));
             }
             FinishedRequest::Addition(outgoing, result) => {
-                self.messages_in_flight -= 1;
+                self.lines_in_flight -= 1;
                 match separate_refusal(result)? {
                     Ok(()) => self.report.count(&outgoing.addition, outgoing.bytes),
                     Err(reason) => self.report.refuse(&outgoing.place, outgoing.bytes, &reason),
                 }
-                self.scheduler.message_finished(outgoing.queue, None, None);
+                self.scheduler.line_finished(outgoing.queue, None, None);
             }
             FinishedRequest::Message(outgoing, result) => {
-                self.messages_in_flight -= 1;
+                self.lines_in_flight -= 1;
                 let OutgoingMessage {
                     queue,
                     place,
@@ -253,7 +253,7 @@ impl Import<'_> {
                     }
                 };
                 self.scheduler
-                    .message_finished(queue, message.number, new_number);
+                    .line_finished(queue, message.number, new_number);
             }
         }
         Ok(())

@@ -37,14 +37,15 @@ pub(crate) async fn run(
                     chat,
                     &user,
                     &MemberEdit {
-                        role,
+                        role: role.clone(),
                         read_through,
                         muted,
                     },
                 )
                 .await?;
             output.print(&json!({ "chat_number": chat, "user": user }), |_| {
-                format!("{user} is a member of chat {chat}")
+                let role = role.as_deref().unwrap_or("member");
+                format!("{user} is a {role} of chat {chat}")
             })
         }
         MemberCommand::Remove { chat, user } => {

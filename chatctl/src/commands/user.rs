@@ -63,7 +63,7 @@ pub(crate) async fn run(
         }
         UserCommand::Unread { user } => {
             let unread = application.unread(&user).await?;
-            let at_least = if unread.messages == model::MemberChat::MAX_UNREAD {
+            let at_least = if unread.messages == model::InboxEntry::MAX_UNREAD {
                 "at least "
             } else {
                 ""

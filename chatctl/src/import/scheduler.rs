@@ -39,7 +39,7 @@ struct ChatQueue {
     chat: Arc<ChatId>,
     state: ChatState,
     waiting: VecDeque<WaitingLine>,
-    has_message_in_flight: bool,
+    has_line_in_flight: bool,
     /// Whether the queue is in `ready`.
     is_ready: bool,
     numbers: Renumbering,
@@ -63,17 +63,17 @@ struct WaitingLine {
 /// What to do with the next line.
 #[derive(Debug)]
 pub(crate) enum Step {
-    /// Send this message, then call `message_finished`.
+    /// Send this message, then call `line_finished`.
     Send(OutgoingMessage),
-    /// Send this, then call `message_finished` without numbers.
+    /// Send this, then call `line_finished` without numbers.
     Add(OutgoingAddition),
-    /// The line cannot be sent. Do not call `message_finished`.
+    /// The line cannot be sent. Do not call `line_finished`.
     Refuse {
         place: Place,
         bytes: u64,
         reason: String,
     },
-    /// The line contains only its chat. Do not call `message_finished`.
+    /// The line contains only its chat. Do not call `line_finished`.
     Skip { bytes: u64 },
 }
 
@@ -157,21 +157,21 @@ impl Scheduler {
             queue.waiting = VecDeque::new();
         }
         let step = queue.step(id, line);
-        queue.has_message_in_flight = matches!(step, Step::Send(_) | Step::Add(_));
+        queue.has_line_in_flight = matches!(step, Step::Send(_) | Step::Add(_));
         self.update_ready(id);
         Some(step)
     }
 
     /// Reports the result of a message. `number` is its number in the file; `new_number` is the one
     /// given by the server, or `None` if the message was refused.
-    pub(crate) fn message_finished(
+    pub(crate) fn line_finished(
         &mut self,
         id: QueueId,
         number: Option<u64>,
         new_number: Option<u64>,
     ) {
         let queue = &mut self.queues[id.0];
-        queue.has_message_in_flight = false;
+        queue.has_line_in_flight = false;
         if let (Some(number), Some(new_number)) = (number, new_number) {
             let needs_run = queue.numbers.needs_run(number, new_number);
             if !needs_run || self.runs < MAX_RUNS {
@@ -200,7 +200,7 @@ impl Scheduler {
             chat: chat_id,
             state,
             waiting: VecDeque::new(),
-            has_message_in_flight: false,
+            has_line_in_flight: false,
             is_ready: false,
             numbers: Renumbering::default(),
         });
@@ -212,7 +212,7 @@ impl Scheduler {
     fn update_ready(&mut self, id: QueueId) {
         let queue = &mut self.queues[id.0];
         let can_send = !matches!(queue.state, ChatState::NotCreated)
-            && !queue.has_message_in_flight
+            && !queue.has_line_in_flight
             && !queue.waiting.is_empty();
         if can_send && !queue.is_ready {
             queue.is_ready = true;
@@ -336,7 +336,7 @@ mod tests {
                         next
                     });
                     received.push((outgoing.place.line, outgoing.chat_number, outgoing.reply_to));
-                    scheduler.message_finished(outgoing.queue, outgoing.message.number, new_number);
+                    scheduler.line_finished(outgoing.queue, outgoing.message.number, new_number);
                 }
                 Step::Refuse { place, reason, .. } => refused.push((place.line, reason)),
                 Step::Skip { .. } | Step::Add(_) => {}
@@ -375,7 +375,7 @@ mod tests {
         let (second, _, _) = scheduler.next_chat().unwrap();
         scheduler.chat_finished(second, Ok(2));
         assert_eq!(next_line(&mut scheduler), Some(2));
-        scheduler.message_finished(first, None, Some(1));
+        scheduler.line_finished(first, None, Some(1));
         assert_eq!(next_line(&mut scheduler), Some(3));
         assert!(scheduler.next_chat().is_none());
     }

@@ -202,7 +202,13 @@ impl Writer<'_> {
 
     /// Creates a message and deletes it, so that replies can refer to its number.
     async fn leave_deleted_message(&self, key: &str) -> Result<Response<Accepted>> {
-        let created = self.create(&NewMessage::text("deleted"), key).await?;
+        // With the time of the import, it would move its chat to the top of every inbox.
+        let created_at = Some("2000-01-01T00:00:00Z".to_owned());
+        let new = NewMessage {
+            created_at,
+            ..NewMessage::text("deleted")
+        };
+        let created = self.create(&new, key).await?;
         let (chat, number) = (self.outgoing.chat_number, created.body.number);
         match self.application.delete_message(chat, number).await {
             // An earlier run has deleted it.

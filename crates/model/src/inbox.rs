@@ -4,7 +4,7 @@ use crate::{Chat, Message, Millis, Number, Role, User};
 
 /// A live chat as one of its members sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberChat {
+pub struct InboxEntry {
     pub chat: Chat,
     pub role: Role,
     pub muted: bool,
@@ -17,7 +17,7 @@ pub struct MemberChat {
     pub unread: u64,
 }
 
-impl MemberChat {
+impl InboxEntry {
     pub const MAX_UNREAD: u64 = 100;
     pub const MAX_OTHERS: usize = 3;
 
@@ -29,7 +29,7 @@ impl MemberChat {
 }
 
 /// How many chats have unread messages, and how many those are. Both stop at
-/// `MemberChat::MAX_UNREAD`.
+/// `InboxEntry::MAX_UNREAD`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unread {
     pub chats: u64,

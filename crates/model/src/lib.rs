@@ -40,7 +40,7 @@ pub use ids::{
     AppId, ChatKey, ContentRevs, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis,
     Number, Rev, Scope, TenantId, Token, Uid, UserId,
 };
-pub use inbox::{ChatOrder, ChatPosition, MemberChat, MessageHead, Unread, UnreadInChat};
+pub use inbox::{ChatOrder, ChatPosition, InboxEntry, MessageHead, Unread, UnreadInChat};
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{

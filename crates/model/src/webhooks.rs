@@ -70,11 +70,11 @@ impl Subscription {
             (Some(names), None) if names.is_disjoint(&only_unread) => Ok(Self::Events(names)),
             (Some(_), None) => Err(InvalidValue::new(
                 "has 'message.unread', which needs a delay",
-                "send 'unread_after_seconds' instead, to a webhook of its own",
+                "create another webhook with 'unread_after_seconds'",
             )),
             (Some(names), Some(_)) if names != only_unread => Err(InvalidValue::new(
                 "cannot be combined with 'unread_after_seconds'",
-                "send null for one of the two, and create a second webhook for it",
+                "send null for one of the two; to get both, create two webhooks",
             )),
             (_, Some(after_seconds)) => Ok(Self::Unread { after_seconds }),
         }

@@ -4,7 +4,7 @@ use crate::maybe_stored::MAX_STORE_WAIT;
 use crate::state::Ops;
 use model::error::{Error, Result};
 use model::{
-    ChatOrder, ChatPosition, MemberChat, Membership, Number, Page, TenantId, Unread, User,
+    ChatOrder, ChatPosition, InboxEntry, Membership, Number, Page, TenantId, Unread, User,
 };
 
 impl Ops {
@@ -15,7 +15,7 @@ impl Ops {
         order: ChatOrder,
         only_unread: bool,
         limit: u32,
-    ) -> Result<Page<MemberChat, ChatPosition>> {
+    ) -> Result<Page<InboxEntry, ChatPosition>> {
         let mut page = self
             .ports
             .store
@@ -30,7 +30,7 @@ impl Ops {
         tenant: TenantId,
         user: &User,
         chat: Number,
-    ) -> Result<MemberChat> {
+    ) -> Result<InboxEntry> {
         let store = &self.ports.store;
         let mut entry = store.inbox_entry(tenant, user, chat).await?;
         if entry.is_none() {
@@ -51,7 +51,7 @@ impl Ops {
     }
 }
 
-fn hide_others(entry: &mut MemberChat) {
+fn hide_others(entry: &mut InboxEntry) {
     let membership = Membership {
         role: entry.role,
         hide_members: entry.chat.hide_members,

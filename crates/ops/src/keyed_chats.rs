@@ -37,6 +37,22 @@ impl Ops {
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<KeyedChat> {
+        let attempt = || self.find_or_create(tenant, new.clone(), key.clone(), origin.clone());
+        match attempt().await {
+            // The chat was deleted after its key was read, so the key is free now. With an
+            // idempotency key that has created this chat, the second attempt ends like the first.
+            Err(Error::Gone) => attempt().await,
+            result => result,
+        }
+    }
+
+    async fn find_or_create(
+        &self,
+        tenant: TenantId,
+        new: NewChat,
+        key: Option<IdempotencyKey>,
+        origin: Origin,
+    ) -> Result<KeyedChat> {
         let request = self.chat_request(tenant, &new, key.as_ref()).await?;
         let earlier = match key {
             Some(_) => self.ports.store.chat_by_uid(tenant, request.uid).await?,
@@ -76,7 +92,11 @@ impl Ops {
     }
 
     /// The live chat with this key.
-    pub async fn chat_by_key(&self, tenant: TenantId, key: &ExternalKey) -> Result<Option<Chat>> {
+    pub async fn chat_by_external_key(
+        &self,
+        tenant: TenantId,
+        key: &ExternalKey,
+    ) -> Result<Option<Chat>> {
         let store = &self.ports.store;
         let Some(number) = store.chat_by_external_key(tenant, key).await? else {
             return Ok(None);

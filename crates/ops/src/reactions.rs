@@ -6,14 +6,18 @@ use crate::state::Ops;
 use crate::take_number::NumberRequest;
 use crate::{Action, Actor, MaybeStored};
 use model::error::{Error, Result};
+use model::rows::ReactionRow;
 use model::{
     Emoji, InvalidValue, Number, Page, Reaction, ReactionsOfUser, State, TenantId, Usage, User,
 };
 use ports::ReactionFilter;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Of one user to one message. Those that are not stored yet do not count.
 const MAX_REACTIONS: usize = 20;
+/// The same, with removed ones. A removal leaves a row, because its addition may still be queued.
+const MAX_ROWS: usize = 100;
 
 impl Ops {
     /// Adds a reaction (`State::Live`) or removes it.
@@ -29,15 +33,11 @@ impl Ops {
         let begun = options.begin();
         let (_, target) = self.message_to_change(tenant, chat, message).await?;
         let mut request = NumberRequest::for_revision(tenant, target);
-        if state == State::Live {
-            let own = self
-                .reactions_of_user(tenant, chat, &[target.number], &reaction.user)
-                .await?;
-            request.adds = added_by(&reaction, &own.into_values().next().unwrap_or_default())?;
-        }
-        let (store, key) = (&self.ports.store, &reaction);
+        let (store, Reaction { emoji, user }) = (&self.ports.store, &reaction);
+        let rows = || store.reaction_rows(tenant, chat, target.number, user);
+        request.adds = added_by(&reaction, state, &rows().await?)?;
         let read = |rev| async move {
-            let stored = store.reaction_rev(tenant, chat, target.number, key).await?;
+            let stored = rows().await?.get(emoji).map(|row| row.rev);
             Ok(MaybeStored::Stored(()).filter(|()| stored >= Some(rev)))
         };
         let set = Modification::SetReaction(reaction.clone(), state);
@@ -85,18 +85,30 @@ impl Ops {
     }
 }
 
-/// What a reaction adds to the usage, if its user has reacted with these emoji before.
-fn added_by(reaction: &Reaction, before: &[Emoji]) -> Result<Usage> {
-    if before.contains(&reaction.emoji) {
+/// What setting a reaction adds to the usage. `rows` are those of its user and message.
+fn added_by(
+    reaction: &Reaction,
+    state: State,
+    rows: &BTreeMap<Emoji, ReactionRow>,
+) -> Result<Usage> {
+    let refuse =
+        |problem: String, fix| Err(Error::invalid("emoji", InvalidValue::new(problem, fix)));
+    let (row, is_live) = (rows.get(&reaction.emoji), |row: &ReactionRow| {
+        row.removed_at.is_none()
+    });
+    if row.is_none() && rows.len() >= MAX_ROWS {
+        let problem = format!(
+            "exceeds the {MAX_ROWS} different emoji that a user can add to a message or remove from it"
+        );
+        return refuse(problem, "use one of those that the user has used before");
+    }
+    if state == State::Deleted || row.is_some_and(is_live) {
         return Ok(Usage::default());
     }
-    if before.len() >= MAX_REACTIONS {
+    if rows.values().filter(|row| is_live(row)).count() >= MAX_REACTIONS {
         let problem =
             format!("exceeds the {MAX_REACTIONS} reactions that a user can add to a message");
-        return Err(Error::invalid(
-            "emoji",
-            InvalidValue::new(problem, "remove one of them first"),
-        ));
+        return refuse(problem, "remove one of them first");
     }
     Ok(growth(0, reaction.text_bytes()))
 }

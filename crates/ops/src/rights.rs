@@ -72,9 +72,9 @@ impl<'a> Actor<'a> {
             (Self::Application(Access::Read), Action::Write) => {
                 forbidden("this key can only read; send a key whose access is 'write'")
             }
-            (Self::Application(_), Action::ActAsUser) => {
-                forbidden("this needs the token of a user, not a key")
-            }
+            (Self::Application(_), Action::ActAsUser) => forbidden(
+                "this needs the token of a user; with a key, set a read position by PUT ../members/{user}",
+            ),
             (Self::Application(_), _) => Ok(()),
             (Self::User(..), Action::Write | Action::ActAsUser) => Ok(()),
             (Self::User(user, _), Action::SeeUser(other)) if other == user => Ok(()),
@@ -161,7 +161,7 @@ fn check_member(user: &User, membership: Membership, action: Action<'_>) -> Resu
             MemberEdit {
                 role: Some(Role::Moderator),
                 ..
-            } => forbidden("only the backend can name a moderator"),
+            } => forbidden("only the backend can appoint a moderator"),
             MemberEdit {
                 role: _,
                 read_through: None,

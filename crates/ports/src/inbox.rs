@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use model::error::Result;
 use model::{
-    ChatKey, ChatOrder, ChatPosition, MemberChat, Number, Page, TenantId, Unread, UnreadInChat,
+    ChatKey, ChatOrder, ChatPosition, InboxEntry, Number, Page, TenantId, Unread, UnreadInChat,
     User,
 };
 
@@ -21,14 +21,14 @@ pub trait Inboxes: Send + Sync {
         order: ChatOrder,
         only_unread: bool,
         limit: u32,
-    ) -> Result<Page<MemberChat, ChatPosition>>;
+    ) -> Result<Page<InboxEntry, ChatPosition>>;
     /// `None` unless the chat is live and the user is a member.
     async fn inbox_entry(
         &self,
         tenant: TenantId,
         user: &User,
         chat: Number,
-    ) -> Result<Option<MemberChat>>;
+    ) -> Result<Option<InboxEntry>>;
     /// Without muted chats.
     async fn unread(&self, tenant: TenantId, user: &User) -> Result<Unread>;
     /// Up to the message `through`. Empty if the chat has more than `max_members` members.

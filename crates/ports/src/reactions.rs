@@ -2,7 +2,9 @@
 
 use async_trait::async_trait;
 use model::error::Result;
-use model::{Emoji, Number, Page, Reaction, ReactionsOfUser, Rev, TenantId, User};
+use model::rows::ReactionRow;
+use model::{Emoji, Number, Page, Reaction, ReactionsOfUser, TenantId, User};
+use std::collections::BTreeMap;
 
 /// None of these methods checks that a message is live.
 #[async_trait]
@@ -23,14 +25,14 @@ pub trait Reactions: Send + Sync {
         messages: &[Number],
         user: &User,
     ) -> Result<ReactionsOfUser>;
-    /// The highest revision with which a reaction was added or removed.
-    async fn reaction_rev(
+    /// The rows of one user's reactions to a message, including removed ones.
+    async fn reaction_rows(
         &self,
         tenant: TenantId,
         chat: Number,
         message: Number,
-        reaction: &Reaction,
-    ) -> Result<Option<Rev>>;
+        user: &User,
+    ) -> Result<BTreeMap<Emoji, ReactionRow>>;
 }
 
 #[derive(Clone, Debug, Default)]

@@ -13,7 +13,7 @@ pub enum ProcessingStatus {
     Processing,
 }
 
-/// An accepted create, edit or delete: it cannot be lost, and will be stored soon.
+/// An accepted create, edit, delete or reaction: it cannot be lost, and will be stored soon.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Accepted {
@@ -21,7 +21,8 @@ pub struct Accepted {
     pub number: u64,
     #[cfg_attr(feature = "schema", schema(format = "uuid"))]
     pub id: String,
-    /// 0 for a create; each edit and delete has a higher one.
+    /// 0 for a create; each edit and delete has a higher one. That of a reaction does not become
+    /// the `rev` of its message.
     pub rev: u64,
     #[cfg_attr(feature = "schema", schema(value_type = ProcessingStatus))]
     pub status: OpenEnum<ProcessingStatus>,

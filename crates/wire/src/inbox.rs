@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Inbox {
-    pub data: Vec<MemberChat>,
+    pub data: Vec<InboxEntry>,
     #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::cursor))]
     pub next: Option<Cursor>,
     pub users: Users,
@@ -16,7 +16,7 @@ pub struct Inbox {
 /// A chat as one of its members sees it.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct MemberChat {
+pub struct InboxEntry {
     #[serde(flatten)]
     pub chat: Chat,
     #[cfg_attr(feature = "schema", schema(value_type = Role))]
@@ -32,9 +32,9 @@ pub struct MemberChat {
     pub unread: u64,
 }
 
-impl From<model::MemberChat> for MemberChat {
-    fn from(member_chat: model::MemberChat) -> Self {
-        let model::MemberChat {
+impl From<model::InboxEntry> for InboxEntry {
+    fn from(member_chat: model::InboxEntry) -> Self {
+        let model::InboxEntry {
             chat,
             role,
             muted,
@@ -56,7 +56,7 @@ impl From<model::MemberChat> for MemberChat {
 }
 
 /// serde cannot flatten a type that contains raw JSON, so the object is parsed twice.
-impl<'de> Deserialize<'de> for MemberChat {
+impl<'de> Deserialize<'de> for InboxEntry {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         struct Own {
@@ -84,9 +84,9 @@ impl<'de> Deserialize<'de> for MemberChat {
 /// One chat of an inbox, and the profiles of those whom it names.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct MemberChatWithUsers {
+pub struct InboxEntryWithUsers {
     #[serde(flatten)]
-    pub entry: MemberChat,
+    pub entry: InboxEntry,
     pub users: Users,
 }
 

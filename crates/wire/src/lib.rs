@@ -39,7 +39,7 @@ pub use application::{
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat};
 pub use event::{Event, EventPage, event_data, signal_event};
 pub use gap::{Gap, GapCause};
-pub use inbox::{Inbox, MemberChat, MemberChatWithUsers, Unread};
+pub use inbox::{Inbox, InboxEntry, InboxEntryWithUsers, Unread};
 pub use json::Json;
 pub use key::{Access, Key, NewKey};
 pub use list::{Cursor, List};
@@ -57,6 +57,6 @@ pub use profile::{Profile, ProfileEdit, ShortProfile, Users};
 pub use reaction::{ChangedReaction, Reaction, ReactionCount, ReactionList};
 pub use search::{FoundMessage, SearchResult};
 pub use webhook::{
-    UnreadMessage, UnreadUser, Webhook, WebhookEdit, WebhookPayload, WebhookPayloadKind,
+    UnreadMember, UnreadMessage, Webhook, WebhookEdit, WebhookPayload, WebhookPayloadKind,
     WebhookWithSecret,
 };

@@ -87,7 +87,7 @@ pub struct MessageList {
     pub complete_through: u64,
     #[serde(default)]
     pub users: Users,
-    /// The emoji with which the user has reacted, by the number of the message. Empty for a key.
+    /// The emoji with which the user has reacted, by the number of the message. Empty without a user token.
     #[serde(default)]
     pub my_reactions: BTreeMap<String, Vec<String>>,
 }

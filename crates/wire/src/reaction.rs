@@ -45,7 +45,7 @@ pub struct ChangedReaction {
     #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
     pub message_number: u64,
     pub emoji: String,
-    /// Null if the chat hides this user from the reader.
+    /// Null if the chat has `hide_members` and the caller may not see this user.
     pub user: Option<String>,
     /// How many reactions with this emoji the message has now.
     pub count: u64,

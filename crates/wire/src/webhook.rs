@@ -115,12 +115,12 @@ pub struct UnreadMessage {
     pub chat_number: u64,
     pub message: MessageWithUsers,
     /// Those who have not read it, or a message shortly before it.
-    pub users: Vec<UnreadUser>,
+    pub members: Vec<UnreadMember>,
 }
 
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct UnreadUser {
+pub struct UnreadMember {
     pub user: String,
     /// The messages of others that this user has not read in the chat; 100 means 100 or more.
     #[cfg_attr(feature = "schema", schema(maximum = 100))]

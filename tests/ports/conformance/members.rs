@@ -5,7 +5,7 @@ use futures::future::join_all;
 use model::command::Command;
 use model::error::Error;
 use model::{
-    Author, Change, ChangeKind, ChangedMember, ChatOrder, EventId, Image, Member, MemberChat,
+    Author, Change, ChangeKind, ChangedMember, ChatOrder, EventId, Image, InboxEntry, Member,
     MemberEdit, Name, Number, Page, Profile, ProfileEdit, Role, Subject, Usage, User, clock,
 };
 use ports::retry::retry as retry_temporary;
@@ -345,7 +345,7 @@ pub(crate) async fn nobody_joins_a_deleted_application(store: Store) {
 }
 
 /// The chats of a user from one page.
-async fn chats(tenant: &Tenant, name: &str, after: u64, limit: u32) -> Page<MemberChat> {
+async fn chats(tenant: &Tenant, name: &str, after: u64, limit: u32) -> Page<InboxEntry> {
     let (inboxes, user) = (&tenant.store.inboxes, user(name));
     let page = inboxes.inbox(tenant.id, &user, ChatOrder::Number { after }, false, limit);
     let Page { data, next } = page.await.expect("inbox");
@@ -401,7 +401,7 @@ pub(crate) async fn unread_messages_are_the_live_ones_of_others_above_the_positi
     assert_eq!(unread().await, (1, Some(6)));
     // More than are counted.
     tenant.create_messages(1, 10..=130).await;
-    assert_eq!(unread().await, (MemberChat::MAX_UNREAD, Some(130)));
+    assert_eq!(unread().await, (InboxEntry::MAX_UNREAD, Some(130)));
     // Only the newest 1,000 are looked at, whether they are deleted or not.
     tenant.create_messages(1, 131..=1_130).await;
     tenant.delete_messages(1, 4, 132..=1_130).await;

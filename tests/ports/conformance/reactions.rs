@@ -178,11 +178,15 @@ pub(crate) async fn a_removed_reaction_is_forgotten_when_it_is_old(store: Store)
     while retry(|| store.upkeep.remove_old(100, NOW.plus(1))).await > 0 {}
     for (name, expected) in [("ada", Some(Rev::from_stored(1))), ("1", None)] {
         let reaction = reaction("👍", name);
-        let rev = store
+        let rows = store
             .reactions
-            .reaction_rev(tenant.id, number(1), number(1), &reaction)
+            .reaction_rows(tenant.id, number(1), number(1), &reaction.user)
             .await;
-        assert_eq!(rev.expect("reaction_rev"), expected);
+        let rev = rows
+            .expect("reaction_rows")
+            .get(&reaction.emoji)
+            .map(|row| row.rev);
+        assert_eq!(rev, expected);
     }
 }
 

@@ -341,7 +341,7 @@ async fn a_step_of_more_chats_than_fit_into_a_request_has_one_event_for_each_tha
         json!([
             event["data"]["chat_number"],
             event["data"]["message"]["number"],
-            event["data"]["users"]
+            event["data"]["members"]
         ])
     };
     let expected = (4..2 + CHATS).map(|chat| json!([chat, 2, [{ "user": "ada", "unread": 2 }]]));

@@ -19,7 +19,7 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::rows::MessageRow;
 use model::{
-    AppId, Chat, ChatKey, ChatOrder, ChatPosition, MemberChat, Message, MessageHead, MessageKey,
+    AppId, Chat, ChatKey, ChatOrder, ChatPosition, InboxEntry, Message, MessageHead, MessageKey,
     Number, Page, Role, State, TenantId, Unread, UnreadInChat, User,
 };
 use ports::{Inboxes, MAX_UNREAD_CHATS};
@@ -58,7 +58,7 @@ impl Inboxes for SqlStore {
         order: ChatOrder,
         only_unread: bool,
         limit: u32,
-    ) -> Result<Page<MemberChat, ChatPosition>> {
+    ) -> Result<Page<InboxEntry, ChatPosition>> {
         self.read_inbox(tenant, user, async |inbox| {
             let candidates = if only_unread {
                 let mut recent = inbox.most_active().await?;
@@ -90,7 +90,7 @@ impl Inboxes for SqlStore {
         tenant: TenantId,
         user: &User,
         chat: Number,
-    ) -> Result<Option<MemberChat>> {
+    ) -> Result<Option<InboxEntry>> {
         self.read_inbox(tenant, user, async |inbox| {
             let mut candidates = inbox.candidates("m.chat_number = ?", chat, 1).await?;
             inbox.count_unread(&mut candidates).await?;
@@ -100,7 +100,7 @@ impl Inboxes for SqlStore {
     }
 
     async fn unread(&self, tenant: TenantId, user: &User) -> Result<Unread> {
-        const MAX: u64 = MemberChat::MAX_UNREAD;
+        const MAX: u64 = InboxEntry::MAX_UNREAD;
         self.read_inbox(tenant, user, async |inbox| {
             let mut recent = inbox.most_active().await?;
             recent.retain(|chat| !chat.muted);
@@ -259,19 +259,19 @@ impl Inbox<'_> {
         }
         for chat in chats {
             let count = counts.get(&Some(chat.position.number));
-            chat.unread = count.map_or(0, |count| MemberChat::MAX_UNREAD.min(*count));
+            chat.unread = count.map_or(0, |count| InboxEntry::MAX_UNREAD.min(*count));
         }
         Ok(())
     }
 
     /// The second step, in the order of `candidates`.
-    async fn entries(&mut self, candidates: &[Candidate]) -> Result<Vec<MemberChat>> {
+    async fn entries(&mut self, candidates: &[Candidate]) -> Result<Vec<InboxEntry>> {
         let mut chats = self.chats(candidates).await?;
         let mut last_messages = self.last_messages(candidates).await?;
         let entry = |candidate: &Candidate| {
             let number = candidate.position.number;
             let (chat, role, others) = chats.remove(&number)?;
-            Some(MemberChat {
+            Some(InboxEntry {
                 chat,
                 role,
                 muted: candidate.muted,
@@ -302,14 +302,14 @@ impl Inbox<'_> {
                 by_index("members_by_chat")
             )
         };
-        let others: String = (0..MemberChat::MAX_OTHERS).map(other).collect();
+        let others: String = (0..InboxEntry::MAX_OTHERS).map(other).collect();
         let list = ListQuery {
             keys: "c.app_id, c.number",
             columns: &format!("{}, m.role{others}", chat_columns()),
             key: |row| row.chat_key(),
             row: |row| {
                 let (chat, role, mut others) = (row.live_chat()?, row.role()?, Vec::new());
-                for _ in 0..MemberChat::MAX_OTHERS {
+                for _ in 0..InboxEntry::MAX_OTHERS {
                     others.extend(row.text(User::from_stored)?);
                 }
                 Ok(chat.map(|chat| (chat, role, others)))

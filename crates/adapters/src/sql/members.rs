@@ -317,7 +317,7 @@ async fn check_chats_of_users(
             let (user, chats) = (row.user()?, row.count()?);
             if chats >= limits.chats_of_user {
                 let problem = format!("'{}' is a member of {chats} chats already", user.as_str());
-                let fix = "remove the user from one of them first";
+                let fix = "remove the user from one of them first; deleted chats count for 8 days";
                 return Err(Error::invalid(field, InvalidValue::new(problem, fix)));
             }
         }

@@ -11,9 +11,9 @@ use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ExistingRows, ReactionRow};
-use model::{Number, Page, Reaction, ReactionKey, ReactionsOfUser, Rev, TenantId, User};
+use model::{Emoji, Number, Page, Reaction, ReactionKey, ReactionsOfUser, TenantId, User};
 use ports::{ReactionFilter, Reactions};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[async_trait]
 impl Reactions for SqlStore {
@@ -84,19 +84,29 @@ impl Reactions for SqlStore {
         Ok(reactions)
     }
 
-    async fn reaction_rev(
+    async fn reaction_rows(
         &self,
         tenant: TenantId,
         chat: Number,
         message: Number,
-        reaction: &Reaction,
-    ) -> Result<Option<Rev>> {
-        let sql = format!("SELECT rev FROM reactions WHERE {REACTION_KEY}");
-        let row = self
-            .fetch_optional(sql, (tenant, chat, message, reaction))
-            .await?;
-        row.map(|row| ColumnReader::over(&row).rev()).transpose()
+        user: &User,
+    ) -> Result<BTreeMap<Emoji, ReactionRow>> {
+        let sql = format!(
+            "SELECT user, emoji, rev, removed_at FROM reactions{} WHERE {OF_MESSAGE} AND user = ?",
+            self.backend.dialect.by_key
+        );
+        let rows = self.fetch_all(sql, (tenant, chat, message, user)).await?;
+        let rows = rows.iter().map(ColumnReader::over);
+        rows.map(|mut row| Ok((row.reaction()?.emoji, reaction_row(&mut row)?)))
+            .collect()
     }
+}
+
+fn reaction_row(row: &mut ColumnReader<'_>) -> Result<ReactionRow> {
+    Ok(ReactionRow {
+        rev: row.rev()?,
+        removed_at: row.optional_millis()?,
+    })
 }
 
 /// Their messages must be in `existing`, and locked.
@@ -121,13 +131,7 @@ pub(super) async fn read(
         for row in &tx.fetch_all(sql, chunk).await? {
             let mut row = ColumnReader::over(row);
             let key = (row.message_key()?, row.reaction()?);
-            existing.reactions.insert(
-                key,
-                ReactionRow {
-                    rev: row.rev()?,
-                    removed_at: row.optional_millis()?,
-                },
-            );
+            existing.reactions.insert(key, reaction_row(&mut row)?);
         }
     }
     Ok(())

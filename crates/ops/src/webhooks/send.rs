@@ -37,7 +37,7 @@ pub enum Sent {
     /// The receiver has accepted it.
     Accepted,
     /// It failed, or was not sent.
-    Failed,
+    Nothing,
 }
 
 impl WebhookSender {
@@ -56,7 +56,7 @@ impl WebhookSender {
     /// Ends a lease without a request.
     pub async fn release_lease(&self, leased: &LeasedWebhook) -> Result<Sent> {
         retry(|| self.store.end_lease(leased, &leased.webhook.state)).await?;
-        Ok(Sent::Failed)
+        Ok(Sent::Nothing)
     }
 
     /// Sends one request, and stores the result.
@@ -89,7 +89,7 @@ impl WebhookSender {
                         next_attempt_at,
                         ..state.clone()
                     },
-                    Sent::Failed,
+                    Sent::Nothing,
                 ));
             }
         };
@@ -111,7 +111,7 @@ impl WebhookSender {
         let request = self.request(leased, kind, page, clock::now());
         let sent = tokio::select! {
             sent = self.client.send(request) => sent,
-            () = stop_timeout(stop) => return Ok((state.clone(), Sent::Failed)),
+            () = stop_timeout(stop) => return Ok((state.clone(), Sent::Nothing)),
         };
         let now = clock::now();
         metrics::webhook_request(sent.is_ok());
@@ -132,7 +132,7 @@ impl WebhookSender {
                     after.next_attempt_at = now;
                     (after, Sent::Full)
                 } else {
-                    (after, Sent::Failed)
+                    (after, Sent::Nothing)
                 }
             }
         })

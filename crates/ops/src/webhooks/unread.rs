@@ -9,12 +9,12 @@ use super::next::Next;
 use crate::live::{EVENT_OVERHEAD_BYTES, EventPage, PageSize};
 use model::error::Result;
 use model::{
-    AppId, Change, ChangeKind, ChangedObject, EventId, EventName, LoggedChange, MemberChat,
+    AppId, Change, ChangeKind, ChangedObject, EventId, EventName, InboxEntry, LoggedChange,
     MessageHead, Millis, Number, Subject, UnreadInChat, User, WebhookState, clock,
 };
 use ports::Store;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{Json, MessageWithUsers, UnreadMessage, UnreadUser, WebhookPayloadKind};
+use wire::{Json, MessageWithUsers, UnreadMember, UnreadMessage, WebhookPayloadKind};
 
 /// A step ends early after this many changes.
 const MAX_CHANGES: usize = 10_000;
@@ -129,7 +129,7 @@ async fn event_of(store: &dyn Store, app: AppId, new: &NewMessages) -> Result<Op
     let unread = store
         .unread_in_chat(app.chat(new.chat), through, MAX_MEMBERS)
         .await?;
-    let Some((newest, users)) = absent_users(&unread, &new.numbers) else {
+    let Some((newest, members)) = unread_members(&unread, &new.numbers) else {
         return Ok(None);
     };
     let change = Change {
@@ -147,7 +147,7 @@ async fn event_of(store: &dyn Store, app: AppId, new: &NewMessages) -> Result<Op
             message: message.into(),
             users: found.profiles.into_iter().collect(),
         },
-        users,
+        members,
     };
     Ok(Some(wire::Event {
         id: new.id.to_string(),
@@ -156,12 +156,12 @@ async fn event_of(store: &dyn Store, app: AppId, new: &NewMessages) -> Result<Op
     }))
 }
 
-/// The newest of the `new` messages, and the members who have not read one of them that somebody
-/// else has written. `None` if there are no such members.
-fn absent_users(
+/// The newest of the `new` messages, and the members who have not read one of them that another
+/// user has written. `None` if there are no such members.
+fn unread_members(
     unread: &UnreadInChat,
     new: &BTreeSet<Number>,
-) -> Option<(Number, Vec<UnreadUser>)> {
+) -> Option<(Number, Vec<UnreadMember>)> {
     let is_news = |message: &&MessageHead| new.contains(&message.number) && !message.is_imported;
     let newest = unread.messages.iter().find(is_news)?.number;
     let absent = |(user, read_through): &(User, u64)| {
@@ -171,13 +171,13 @@ fn absent_users(
             .take_while(|it| it.number.get() > *read_through);
         let of_others = above.filter(|it| it.author.as_ref() != Some(user));
         of_others.clone().find(is_news)?;
-        let count = (0..MemberChat::MAX_UNREAD).zip(of_others).count();
-        Some(UnreadUser {
+        let count = (0..InboxEntry::MAX_UNREAD).zip(of_others).count();
+        Some(UnreadMember {
             user: user.as_str().to_owned(),
             unread: count as u64,
         })
     };
-    let users: Vec<UnreadUser> = unread.members.iter().filter_map(absent).collect();
+    let users: Vec<UnreadMember> = unread.members.iter().filter_map(absent).collect();
     (!users.is_empty()).then_some((newest, users))
 }
 
@@ -257,9 +257,9 @@ mod tests {
                 .map(head)
                 .into(),
         };
-        let (newest, users) = absent_users(&unread, &[2, 3].map(number).into()).unwrap();
+        let (newest, users) = unread_members(&unread, &[2, 3].map(number).into()).unwrap();
         let users = Vec::from_iter(users.iter().map(|it| (it.user.as_str(), it.unread)));
         assert_eq!((newest, users), (number(2), vec![("bob", 1)]));
-        assert!(absent_users(&unread, &[number(3)].into()).is_none());
+        assert!(unread_members(&unread, &[number(3)].into()).is_none());
     }
 }
