@@ -59,7 +59,11 @@ impl Cluster {
 
     /// Like `start`, but every request needs a key, and a worker sends webhooks, also to loopback.
     pub async fn start_with_keys(database: Database, size: Size) -> Option<Self> {
-        let keys = [("CHAT_AUTH_MODE", "keys"), ("CHAT_ADMIN_KEY", ADMIN_KEY)];
+        let keys = [
+            ("CHAT_AUTH_MODE", "keys"),
+            ("CHAT_ADMIN_KEY", ADMIN_KEY),
+            ("CHAT_SIGNING_KEY", "the-key-that-signs-the-tokens-of-users"),
+        ];
         let mut cluster = Self::start_as(database, size, &[WEBHOOKS_TO_LOOPBACK], &keys).await?;
         cluster.admin_key = Some(ADMIN_KEY.to_owned());
         let log = cluster.log_dir().join("webhooks-1.log");

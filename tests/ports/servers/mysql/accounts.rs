@@ -8,8 +8,8 @@ use super::journal::everything_comes_back_also_behind_newer_entries;
 use crate::conformance::{self, Store};
 use adapters::sql::{MysqlSettings, SqlStore, migrate, open_mysql};
 use model::error::{Error, Result};
-use model::rows::{Count, CountKey, ExistingRows, Keys, LedgerEntry, Plan};
-use model::{AppId, Scope};
+use model::rows::{Activity, ExistingRows, Keys, Plan};
+use model::{AppId, Millis, Number, Scope};
 use ports::{Applications, BlockRequest, Sequences, Upkeep, Writer};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -184,12 +184,12 @@ async fn an_account_has_no_other_privileges(server: &str) {
     let accounts = Accounts::of(&database).await;
     let app = AppId::from_random(rand::random());
     let no_keys = Keys::default();
-    let counted = CountKey::ChatsOf(app);
+    let activity = Activity {
+        last_number: 1,
+        active_at: Millis::new(0),
+    };
     let plan = move |_: &ExistingRows| Plan {
-        ledger: vec![LedgerEntry {
-            counted,
-            change: Count { n: 1, bytes: 0 },
-        }],
+        activity: [(app.chat(Number::new(1).unwrap()), activity)].into(),
         ..Plan::default()
     };
     let api = accounts.store("api");
