@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 pub(crate) const SETTINGS: Settings<'static> = &[
     ("CHAT_AUTH_MODE", "keys"),
     ("CHAT_ADMIN_KEY", ADMIN_KEY),
+    ("CHAT_RATE_LIMIT", "off"),
     ("CHAT_SIGNING_KEY", "the-key-that-signs-the-tokens-of-users"),
     // Each user has a connection, and one address gets half of them.
     ("CHAT_MAX_CONNECTIONS", "4000"),

@@ -41,20 +41,23 @@ pub(super) async fn remove(tx: &mut Tx, chats: &BTreeSet<ChatKey>) -> Result<()>
 
 /// A condition and an ORDER BY for the chats `activity v` of a page, and their values.
 pub(super) fn page_of(order: ChatOrder) -> (&'static str, Vec<i64>) {
-    let after = match order {
-        ChatOrder::Number { after } => {
-            return (
-                "v.chat_number > ? ORDER BY v.chat_number",
-                vec![after.cast_signed()],
-            );
-        }
-        ChatOrder::Activity { after } => after,
-    };
-    let (at, number) = after.map_or((i64::MAX, i64::MAX), |it| {
-        (it.active_at.get(), it.number.as_i64())
-    });
-    let sql = "v.active_at <= ? AND (v.active_at < ? OR v.chat_number < ?) ORDER BY v.active_at DESC, v.chat_number DESC";
-    (sql, vec![at, at, number])
+    match order {
+        ChatOrder::Number { after } => (
+            "v.chat_number > ? ORDER BY v.chat_number",
+            vec![after.cast_signed()],
+        ),
+        // For an inbox, a condition would be checked for each chat of the user.
+        ChatOrder::Activity { after: None } => (
+            "1 = 1 ORDER BY v.active_at DESC, v.chat_number DESC",
+            Vec::new(),
+        ),
+        ChatOrder::Activity {
+            after: Some(ChatPosition { active_at, number }),
+        } => (
+            "v.active_at <= ? AND (v.active_at < ? OR v.chat_number < ?) ORDER BY v.active_at DESC, v.chat_number DESC",
+            vec![active_at.get(), active_at.get(), number.as_i64()],
+        ),
+    }
 }
 
 /// The columns of `activity v` that `position` reads.
