@@ -28,9 +28,9 @@ async fn after_a_restore_every_sequence_jumps_even_if_the_backup_lacks_it(server
          VALUES ({0}, 'token', 'name', REPEAT('s', 32), 0, 0, {1}); \
          INSERT INTO chats (app_id, number, name_rev, metadata_rev, state, rev, created_at, updated_at) \
          VALUES ({0}, 1, 0, 0, 0, 0, 0, 0); \
-         INSERT INTO webhooks (uid, app_id, url, secret, old_secret_until, last, mark, enabled, test_requested, failures, \
+         INSERT INTO webhooks (uid, app_id, url, secret, old_secret_until, last, mark, sent_through, enabled, test_requested, failures, \
          next_attempt_at, lease, leased_until, created_at, updated_at) \
-         VALUES (REPEAT('u', 16), {0}, 'https://example.com/', REPEAT('s', 32), 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0)",
+         VALUES (REPEAT('u', 16), {0}, 'https://example.com/', REPEAT('s', 32), 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0)",
         app.get(),
         clock::now().get() - AGE_S * 1_000
     );
