@@ -296,13 +296,17 @@ pub(super) async fn insert_application(tx: &mut Tx, row: &ApplicationRow) -> Res
 
 /// Locks the row of an application until the transaction ends; returns whether the application is
 /// live.
-pub(super) async fn lock_application(
-    tx: &mut Tx,
-    tenant: TenantId,
-    lock: &'static str,
-) -> Result<bool> {
+pub(super) async fn lock_application(tx: &mut Tx, app: AppId, lock: &'static str) -> Result<bool> {
     let sql = format!("SELECT app_id FROM applications WHERE app_id = ? AND state = {LIVE}{lock}");
-    Ok(tx.fetch_optional(sql, tenant).await?.is_some())
+    Ok(tx.fetch_optional(sql, app).await?.is_some())
+}
+
+/// `NotFound` if the application is deleted. It cannot be deleted until the transaction ends: a row
+/// that is added after the deletion would never be removed.
+pub(super) async fn check_application(tx: &mut Tx, tenant: TenantId) -> Result<()> {
+    let lock = tx.dialect().share_lock;
+    let is_live = lock_application(tx, tenant.app(), lock).await?;
+    is_live.then_some(()).ok_or(Error::NotFound)
 }
 
 /// `Unauthenticated` unless this key is live. It cannot be revoked until the transaction ends.
@@ -334,7 +338,7 @@ async fn add_key(
 ) -> Result<bool> {
     // So that two concurrent rotations cannot exceed `limit` together.
     let lock = tx.dialect().lock;
-    if !lock_application(tx, tenant, lock).await? {
+    if !lock_application(tx, tenant.app(), lock).await? {
         return Ok(false);
     }
     check_key(tx, tenant, by, key.created_at).await?;

@@ -1,8 +1,9 @@
 //! The table `cleanups`: rows that belong to something deleted, and may be too many to delete in
 //! the same transaction. They are removed page by page when they are due.
 
+use super::applications::lock_application;
 use super::bind::Bind;
-use super::decode::{ColumnReader, KIND_MEMBERS, LIVE};
+use super::decode::{ColumnReader, KIND_MEMBERS};
 use super::dialect::Dialect;
 use super::driver::Parameters;
 use super::keys::{MEMBER_KEY, OF_MESSAGE, REACTION_KEY};
@@ -123,10 +124,7 @@ async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32) -> Result<u32> {
     let mut removed = 0;
     for cleanup in cleanups {
         // The rows of a deleted application leave with it. Its ledger must get no further rows.
-        let sql = format!(
-            "SELECT app_id FROM applications WHERE app_id = ? AND state = {LIVE}{share_lock}"
-        );
-        let is_live = tx.fetch_optional(sql, cleanup.chat.app).await?.is_some();
+        let is_live = lock_application(tx, cleanup.chat.app, share_lock).await?;
         // Another process may have finished it in the meantime.
         let sql = format!("SELECT due_at FROM cleanups WHERE {KEY}{lock}");
         if tx.fetch_optional(sql, cleanup).await?.is_none() {

@@ -1,6 +1,6 @@
 //! `Members`. Each change of a member is logged in the transaction that makes it.
 
-use super::applications::lock_application;
+use super::applications::check_application;
 use super::changes::log_changes;
 use super::decode::{ColumnReader, KIND_MEMBERS};
 use super::dialect::Dialect;
@@ -45,12 +45,7 @@ impl Members for SqlStore {
     ) -> Result<Option<Number>> {
         let chat = tenant.app().chat(chat);
         self.write(async |tx| {
-            // This delays the deletion of the application. A row that is added after a deletion
-            // would never be removed.
-            let lock = tx.dialect().share_lock;
-            if !lock_application(tx, tenant, lock).await? {
-                return Err(Error::NotFound);
-            }
+            check_application(tx, tenant).await?;
             match lock_member(tx, chat, user, check).await? {
                 Some(member) => change(tx, chat, member, edit).await,
                 None => add(tx, chat, user, edit, limits).await.map(|()| None),
@@ -290,7 +285,7 @@ async fn remove(tx: &mut Tx, chat: ChatKey, member: Member) -> Result<()> {
         .map(drop)
 }
 
-/// The last stored message up to `through`; 0 if there is none.
+/// The number of the last stored message up to `through`; 0 if no such message is stored.
 async fn last_message(tx: &mut Tx, chat: ChatKey, through: u64) -> Result<u64> {
     let row = tx
         .fetch_optional(SELECT_LAST_MESSAGE, (chat, through))

@@ -1,14 +1,13 @@
 //! `ProfileStore`.
 
-use super::applications::lock_application;
+use super::applications::check_application;
 use super::decode::ColumnReader;
-use super::dialect::Dialect;
 use super::ledger::write_ledger;
 use super::list::{ListQuery, page};
 use super::statement::{insert, placeholders, select_chunks};
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
-use model::error::{Error, Result};
+use model::error::Result;
 use model::rows::{CountKey, LedgerEntry};
 use model::{AppId, Image, Name, Page, Profile, ProfileEdit, Profiles, TenantId, User};
 use ports::ProfileStore;
@@ -87,13 +86,8 @@ async fn edit_profile(
     user: &User,
     edit: &ProfileEdit,
 ) -> Result<Profile> {
-    let Dialect {
-        lock, share_lock, ..
-    } = *tx.dialect();
-    // A row that is added after the deletion of the application would never be removed.
-    if !lock_application(tx, tenant, share_lock).await? {
-        return Err(Error::NotFound);
-    }
+    let lock = tx.dialect().lock;
+    check_application(tx, tenant).await?;
     let sql = format!(
         "SELECT {} FROM profiles WHERE {PROFILE_KEY}{lock}",
         PROFILES.columns

@@ -1,6 +1,6 @@
 //! `Sequences`: blocks of numbers, jump marks, and the numbers to which keys of chats are bound.
 
-use super::applications::lock_application;
+use super::applications::check_application;
 use super::decode::{ColumnReader, damaged, scope_columns, stored_request};
 use super::keys::{EXTERNAL_KEY, SCOPE_KEY};
 use super::restore::Restores;
@@ -216,11 +216,7 @@ async fn bind_external_key(
     key: &ExternalKey,
     number: Number,
 ) -> Result<Number> {
-    // A row that is added after the deletion of the application would never be removed.
-    let lock = tx.dialect().share_lock;
-    if !lock_application(tx, tenant, lock).await? {
-        return Err(Error::NotFound);
-    }
+    check_application(tx, tenant).await?;
     // If two transactions bind the same key, one of them fails with `Conflict`.
     let sql = format!("SELECT number FROM chats WHERE {EXTERNAL_KEY}");
     if let Some(row) = tx.fetch_optional(sql, (tenant, key)).await? {

@@ -156,7 +156,7 @@ async fn create(
 ) -> Result<bool> {
     // So that two concurrent requests cannot exceed `limit` together.
     let lock = tx.dialect().lock;
-    if !lock_application(tx, tenant, lock).await? {
+    if !lock_application(tx, tenant.app(), lock).await? {
         return Ok(false);
     }
     check_key(tx, tenant, by, webhook.created_at).await?;
