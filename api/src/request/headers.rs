@@ -105,8 +105,9 @@ impl<S: Sync> FromRequestParts<S> for ReactionHeaders {
     type Rejection = HttpProblem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpProblem> {
-        Unconditional::from_request_parts(parts, state).await?;
-        if parts.method != Method::DELETE {
+        if parts.method == Method::DELETE {
+            Unconditional::from_request_parts(parts, state).await?;
+        } else {
             AlreadyIdempotent::from_request_parts(parts, state).await?;
         }
         Ok(Self(WaitPreference::of(&parts.headers)))

@@ -18,7 +18,7 @@ impl Renumbering {
         (offset < length).then(|| new_first + offset)
     }
 
-    /// The new number of the last message up to `number`; 0 if there is none.
+    /// The new number of the last message up to `number`; 0 if no such message was imported.
     pub(super) fn new_position(&self, number: u64) -> u64 {
         let run = self.runs.range(..=number).next_back();
         run.map_or(0, |(first, (length, new_first))| {

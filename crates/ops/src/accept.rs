@@ -143,18 +143,14 @@ impl Attempt {
             .expect("only chats with a key come here");
         // The key takes the place of a claim.
         self.request.fingerprint = None;
-        let (slot, taken) = match bound {
-            Some(bound) => (ops.ports.publisher.slot().await?, bound),
-            None => self.reserve().await.map(|it| (it.slot, it.taken))?,
-        };
-        let bind = || {
-            ops.ports
-                .store
-                .bind_external_key(request.tenant, key, taken)
-        };
-        let number = match bound {
-            Some(bound) => bound,
-            None => retry_conflicts(bind).await?,
+        let (slot, taken, number) = match bound {
+            Some(bound) => (ops.ports.publisher.slot().await?, bound, bound),
+            None => {
+                let Reservation { slot, taken, .. } = self.reserve().await?;
+                let store = &ops.ports.store;
+                let bind = || store.bind_external_key(request.tenant, key, taken);
+                (slot, taken, retry_conflicts(bind).await?)
+            }
         };
         let accepted = Accepted {
             number,

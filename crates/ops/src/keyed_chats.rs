@@ -29,7 +29,7 @@ pub struct KeyedChat {
 }
 
 impl Ops {
-    /// Returns the live chat with the key of `new`, after creating it if there is none.
+    /// Returns the live chat with the key of `new`. Creates it if no chat has that key.
     pub async fn create_keyed_chat(
         &self,
         tenant: TenantId,

@@ -93,9 +93,8 @@ fn added_by(
 ) -> Result<Usage> {
     let refuse =
         |problem: String, fix| Err(Error::invalid("emoji", InvalidValue::new(problem, fix)));
-    let (row, is_live) = (rows.get(&reaction.emoji), |row: &ReactionRow| {
-        row.removed_at.is_none()
-    });
+    let row = rows.get(&reaction.emoji);
+    let is_live = |row: &ReactionRow| row.state() == State::Live;
     if row.is_none() && rows.len() >= MAX_ROWS {
         let problem = format!(
             "exceeds the {MAX_ROWS} different emoji that a user can add to a message or remove from it"

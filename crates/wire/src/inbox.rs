@@ -33,7 +33,7 @@ pub struct InboxEntry {
 }
 
 impl From<model::InboxEntry> for InboxEntry {
-    fn from(member_chat: model::InboxEntry) -> Self {
+    fn from(entry: model::InboxEntry) -> Self {
         let model::InboxEntry {
             chat,
             role,
@@ -42,7 +42,7 @@ impl From<model::InboxEntry> for InboxEntry {
             last_message,
             read_through,
             unread,
-        } = member_chat;
+        } = entry;
         Self {
             chat: chat.into(),
             role: role.into(),

@@ -34,7 +34,7 @@ const COUNTS_PER_STATEMENT: usize = 16;
 #[derive(Clone, Copy)]
 struct Candidate {
     position: ChatPosition,
-    /// The newest message, also if it is deleted; 0 if there is none.
+    /// The number of the newest message, also if it is deleted; 0 if the chat has no messages.
     last_number: u64,
     read_through: u64,
     muted: bool,
