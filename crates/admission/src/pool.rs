@@ -142,10 +142,15 @@ impl Drop for Permit {
         {
             let State { accounts, waiting } = &mut *self.pool.0.lock();
             accounts.remove(self.requester, self.amount);
+            let mut returned_by = Some(self.requester.group).filter(|_| self.amount > 0);
             while accounts.all < accounts.capacity
-                && let Some((requester, waiter)) = waiting.pop_if(|next| accounts.room(next) > 0)
+                && let Some((requester, waiter)) = waiting.pop_if(|next| {
+                    accounts.room(next) > 0
+                        || returned_by.is_some_and(|group| accounts.may_take_over(next, group))
+                })
             {
                 if !waiter.is_closed() {
+                    returned_by = None;
                     granted.push((waiter, self.pool.grant(accounts, requester, 1)));
                 }
             }
@@ -163,11 +168,21 @@ impl Accounts {
             return self.capacity.saturating_sub(self.all);
         }
         let taken = self.taken(requester);
-        let most = match requester.member {
+        room(taken, self.capacity).min(self.below_maximum(requester, taken))
+    }
+
+    /// Whether the requester gets what a group that has more has just returned, although it has no
+    /// room. Otherwise the many members of that group would take it again, each as its first.
+    fn may_take_over(&self, requester: Requester, from: Group) -> bool {
+        let taken = self.taken(requester);
+        self.groups.get(&from) > Some(&taken.group) && self.below_maximum(requester, taken) > 0
+    }
+
+    fn below_maximum(&self, requester: Requester, taken: Taken) -> usize {
+        match requester.member {
             Member::User(_) => self.max_per_user.saturating_sub(taken.member),
             Member::Owner | Member::Address(_) => usize::MAX,
-        };
-        room(taken, self.capacity).min(most)
+        }
     }
 
     fn taken(&self, requester: Requester) -> Taken {

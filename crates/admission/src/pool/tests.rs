@@ -62,6 +62,26 @@ async fn a_newcomer_waits_for_one_turn_of_a_requester_with_a_long_queue() {
     assert!(matches!(newcomer.now_or_never(), Some(Ok(_))));
 }
 
+#[tokio::test]
+async fn one_busy_requester_gets_as_much_as_a_group_with_many_or_the_process() {
+    let many: fn(u32) -> Requester = |name| user(1, &name.to_string());
+    for others in [many, |_| Requester::SYSTEM] {
+        let (pool, backend) = (
+            Pool::new(KIND, 16),
+            Requester::of(AppId::from_stored(2), None),
+        );
+        let running = (0..16).flat_map(|name| pool.try_acquire_for(others(name), 1));
+        let running = (Vec::from_iter(running), take_all(&pool, backend));
+        let (mut queued, mut own) = (Vec::new(), Vec::new());
+        for name in 16..100 {
+            queued.push(wait(&pool, Work::of(others(name))).await);
+            own.push(wait(&pool, Work::of(backend)).await);
+        }
+        drop(running.0);
+        assert!(pool.0.lock().accounts.taken(backend).member >= 7);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_cancelled_waiter_holds_no_permit() {
     let pool = Pool::new(KIND, 2);
