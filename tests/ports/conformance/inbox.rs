@@ -3,7 +3,7 @@
 use super::fixture::{NOW, Store, Tenant, create_chat, create_message, delete_chat, number};
 use super::members::{join, mark_read, set, user};
 use model::command::{Command, CreateChat};
-use model::{Author, ChatOrder, MemberEdit, MessageHead, Unread, UnreadInChat};
+use model::{Author, ChatOrder, MemberEdit, MessageHead, Role, Unread, UnreadInChat};
 
 fn message(tenant: &Tenant, (chat, number): (u64, u64), author: &str, after_ms: i64) -> Command {
     let mut create = create_message(tenant.message(chat, number), "text");
@@ -120,6 +120,37 @@ pub(crate) async fn the_badge_leaves_out_muted_chats_and_own_messages_and_stops_
             chats: 100,
             messages: 100
         }
+    );
+}
+
+pub(crate) async fn a_user_of_thousands_of_chats_gets_all_also_behind_thousands_of_others(
+    store: Store,
+) {
+    let (tenant, ada) = (Tenant::new(&store).await, user("ada"));
+    let is_member = |chat: &u64| !(1_900..4_000).contains(chat);
+    let create = |chat: u64| {
+        let mut create = create_chat(tenant.chat(chat));
+        create
+            .members
+            .extend(is_member(&chat).then(|| (ada.clone(), Role::Member)));
+        create.accepted_at = NOW.plus((chat / 7).cast_signed());
+        Command::CreateChat(create)
+    };
+    tenant.execute((1..=4_300).map(create)).await;
+    let (mut listed, mut after) = (Vec::new(), None);
+    for _ in 0..3 {
+        let order = ChatOrder::Activity { after };
+        let page = store
+            .inboxes
+            .inbox(tenant.id, &ada, order, false, 200)
+            .await
+            .expect("inbox");
+        listed.extend(page.data.iter().map(|entry| entry.chat.number.get()));
+        after = page.next;
+    }
+    assert_eq!(
+        listed,
+        Vec::from_iter((1..=4_300).rev().filter(is_member).take(600))
     );
 }
 

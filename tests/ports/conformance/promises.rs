@@ -26,6 +26,7 @@ macro_rules! promises_of_the_store {
         $each!(inbox:
             chats_are_ordered_by_their_newest_message_or_else_their_creation,
             the_badge_leaves_out_muted_chats_and_own_messages_and_stops_at_100,
+            a_user_of_thousands_of_chats_gets_all_also_behind_thousands_of_others,
             an_entry_of_an_inbox_has_the_first_other_members,
             what_is_unread_in_a_chat_leaves_out_deleted_messages_and_large_chats,
         );

@@ -29,6 +29,9 @@ use std::collections::HashMap;
 const MAX_ROWS: u32 = 1_000;
 /// For how many chats one statement counts the unread messages.
 const COUNTS_PER_STATEMENT: usize = 16;
+/// For a user with more chats than this, a page by activity is first looked for among as many of
+/// the most active chats of the application.
+const MANY_CHATS: u32 = 2_000;
 
 /// What the first step reads of a chat.
 #[derive(Clone, Copy)]
@@ -68,8 +71,7 @@ impl Inboxes for SqlStore {
                 }
                 inbox.with_unread(recent, limit as usize + 1).await?
             } else {
-                let (in_page, after) = activity::page_of(order);
-                let mut candidates = inbox.candidates(in_page, after, limit + 1).await?;
+                let mut candidates = inbox.page(order, limit + 1).await?;
                 inbox.count_unread(&mut candidates).await?;
                 candidates
             };
@@ -180,6 +182,56 @@ impl Inbox<'_> {
         self.candidates(in_page, after, MAX_UNREAD_CHATS).await
     }
 
+    async fn page(&mut self, order: ChatOrder, limit: u32) -> Result<Vec<Candidate>> {
+        let (in_page, after) = activity::page_of(order);
+        if let ChatOrder::Activity { .. } = order
+            && self.has_many_chats().await?
+        {
+            let found = self.among_most_active(in_page, &after, limit).await?;
+            if found.len() == limit as usize {
+                return Ok(found);
+            }
+        }
+        self.candidates(in_page, after, limit).await
+    }
+
+    async fn has_many_chats(&mut self) -> Result<bool> {
+        let sql = format!(
+            "SELECT chat_number FROM members{} WHERE app_id = ? AND user = ? LIMIT 1 OFFSET {MANY_CHATS}",
+            self.tx.dialect().by_key
+        );
+        Ok(self
+            .tx
+            .fetch_optional(sql, (self.app, self.user))
+            .await?
+            .is_some())
+    }
+
+    /// The beginning of a page by activity, from at most `MANY_CHATS` chats of the application.
+    async fn among_most_active(
+        &mut self,
+        in_page: &str,
+        after: &[i64],
+        limit: u32,
+    ) -> Result<Vec<Candidate>> {
+        let Dialect {
+            by_key,
+            by_index,
+            join_in_order: join,
+            ..
+        } = *self.tx.dialect();
+        let by_time = format!("activity v{}", by_index("activity_by_time"));
+        let sql = format!(
+            "SELECT v.active_at FROM {by_time} WHERE v.app_id = ? AND {in_page} LIMIT 1 OFFSET {MANY_CHATS}"
+        );
+        let end = self.tx.fetch_optional(sql, (self.app, after)).await?;
+        let end = end.map_or(Ok(i64::MIN), |row| ColumnReader::over(&row).get())?;
+        let tables = format!("{by_time} {join} members m{by_key}");
+        let condition = format!("v.active_at > ? AND {in_page}");
+        self.candidates_from(&tables, &condition, (end, after), limit)
+            .await
+    }
+
     /// `condition` is about `members m` and `activity v`.
     async fn candidates(
         &mut self,
@@ -192,9 +244,21 @@ impl Inbox<'_> {
             join_in_order: join,
             ..
         } = *self.tx.dialect();
+        let tables = format!("members m{by_key} {join} activity v{by_key}");
+        self.candidates_from(&tables, condition, values, limit)
+            .await
+    }
+
+    async fn candidates_from(
+        &mut self,
+        tables: &str,
+        condition: &str,
+        values: impl Bind,
+        limit: u32,
+    ) -> Result<Vec<Candidate>> {
         let sql = format!(
-            "SELECT {}, v.last_number, m.read_through, m.muted FROM members m{by_key} \
-             {join} activity v{by_key} ON v.app_id = m.app_id AND v.chat_number = m.chat_number \
+            "SELECT {}, v.last_number, m.read_through, m.muted FROM {tables} \
+             ON v.app_id = m.app_id AND v.chat_number = m.chat_number \
              WHERE m.app_id = ? AND m.user = ? AND {condition} LIMIT ?",
             activity::POSITION
         );
