@@ -45,8 +45,8 @@ async fn run(settings: &Api) -> Result<()> {
     let serving = process::fit_to_open_files(&settings.serving);
     let api_settings = ApiSettings::new(&serving, settings.page, &settings.webhooks)?;
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
-    let api = bind(settings.serving.listen, "CHAT_LISTEN").await?;
-    let admin = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
+    let api = bind(settings.serving.listen, "CHAT_LISTEN")?;
+    let admin = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN")?;
     process::warn_of_plaintext(&settings.servers);
     process::start_traces("chat-api", &servers, settings.otlp_sample)?;
     let cluster = open_cluster(

@@ -37,8 +37,8 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
         admin_keys.push(keys::admin_key(&data_dir)?.into());
         show_key = Some(key_command::for_this_process(&data_dir));
     }
-    let api_listener = bind(settings.serving.listen, "CHAT_LISTEN").await?;
-    let admin_listener = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
+    let api_listener = bind(settings.serving.listen, "CHAT_LISTEN")?;
+    let admin_listener = bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN")?;
     let embedded = open_embedded(&EmbeddedSettings {
         data_dir: data_dir.clone(),
         number_block: settings.serving.number_block,

@@ -10,7 +10,7 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use telemetry::traces;
-use tokio::net::TcpListener;
+use tokio::net::{TcpSocket, TcpListener};
 use tokio::runtime::Builder;
 
 /// Runs a program with its command line, which also has the subcommand `config`. The fields of `A`
@@ -105,10 +105,20 @@ fn run_on<T>(
 }
 
 /// Listens on `address`. Errors name `setting`, the variable that contains it.
-pub async fn bind(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListener> {
-    TcpListener::bind(address)
-        .await
-        .with_context(|| format!("cannot listen on {address}; set {setting} to another address"))
+pub fn bind(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListener> {
+    /// With tokio's 128, the kernel would drop everyone's new connections during one client's
+    /// burst, and they would be tried again only after a second.
+    const BACKLOG: u32 = 4_096;
+    let listen = || {
+        let socket = match address {
+            SocketAddr::V4(_) => TcpSocket::new_v4()?,
+            SocketAddr::V6(_) => TcpSocket::new_v6()?,
+        };
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    listen().with_context(|| format!("cannot listen on {address}; set {setting} to another address"))
 }
 
 /// Starts tracing if the settings name a collector. `sample` is the fraction (0 to 1) of requests

@@ -30,7 +30,7 @@ const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(settings: &Worker, servers: &Servers, role: Role) -> Result<()> {
     let stop = shutdown::on_signal().context("cannot wait for signals")?;
-    let admin_listener = process::bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN").await?;
+    let admin_listener = process::bind(settings.process.admin_listen, "CHAT_ADMIN_LISTEN")?;
     // The sampling rate has no effect: a worker never starts a trace, it only continues those of
     // traced requests.
     process::start_traces("chat-worker", servers, 1.0)?;
