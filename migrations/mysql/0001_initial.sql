@@ -66,8 +66,8 @@ CREATE TABLE IF NOT EXISTS chat_keys (
     uid BINARY(16) NOT NULL PRIMARY KEY,
     app_id BIGINT NOT NULL,
     number BIGINT NOT NULL,
-    fingerprint BINARY(16) NOT NULL,
-    KEY chat_keys_by_app (app_id)
+    fingerprint BINARY(16),
+    KEY chat_keys_by_number (app_id, number)
 ) ENGINE = InnoDB;
 
 CREATE TABLE IF NOT EXISTS messages (

@@ -61,9 +61,9 @@ CREATE TABLE chat_keys (
     uid BLOB NOT NULL PRIMARY KEY,
     app_id INTEGER NOT NULL,
     number INTEGER NOT NULL,
-    fingerprint BLOB NOT NULL
+    fingerprint BLOB
 ) STRICT, WITHOUT ROWID;
-CREATE INDEX chat_keys_by_app ON chat_keys (app_id);
+CREATE INDEX chat_keys_by_number ON chat_keys (app_id, number);
 
 CREATE TABLE messages (
     app_id INTEGER NOT NULL,

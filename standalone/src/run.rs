@@ -50,6 +50,7 @@ pub(crate) async fn run(settings: &Standalone) -> Result<()> {
         &embedded.worker_ports,
         embedded.take_overflow(),
         Duration::from_millis(settings.fold_interval_ms),
+        settings.deletion.lifetimes(),
     )
     .await?;
 

@@ -74,6 +74,7 @@ impl System {
             &embedded.worker_ports,
             embedded.take_overflow(),
             Duration::from_millis(100),
+            model::Lifetimes::default(),
         )
         .await
         .unwrap();

@@ -125,6 +125,10 @@ impl Search for MemorySearch {
         Ok(entries)
     }
 
+    async fn expunge(&self) -> Result<()> {
+        Ok(())
+    }
+
     async fn ready(&self) -> Result<()> {
         Ok(())
     }

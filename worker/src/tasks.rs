@@ -8,7 +8,7 @@ use crate::supervise::supervise;
 use crate::upkeep;
 use model::command::Queue;
 use model::error::Error;
-use model::{Partitions, clock};
+use model::{Lifetimes, Partitions, clock};
 use ops::gaps;
 use ports::WorkerPorts;
 use std::time::Duration;
@@ -68,6 +68,7 @@ pub async fn start(
     ports: &WorkerPorts,
     take_overflow: impl Fn() -> bool + Clone + Send + Sync + 'static,
     fold_interval: Duration,
+    lifetimes: Lifetimes,
 ) -> Result<WorkerTasks, Error> {
     let explained = gaps::explain_all_at_start(&*ports.store, clock::now()).await?;
     if explained > 0 {
@@ -85,12 +86,12 @@ pub async fn start(
             upkeep::fold_and_purge(ports, fold_interval, stop)
         }),
         spawn_task("explain_gaps", ports, &stop, upkeep::explain_gaps),
-        spawn_task(
-            "remove_old_changes",
-            ports,
-            &stop,
-            upkeep::remove_old_changes,
-        ),
+        spawn_task("remove_old_changes", ports, &stop, move |ports, stop| {
+            upkeep::remove_old_changes(ports, lifetimes.events, stop)
+        }),
+        spawn_task("expunge", ports, &stop, move |ports, stop| {
+            upkeep::expunge(ports, lifetimes.expunge_interval, stop)
+        }),
         spawn_task("audit_counts", ports, &stop, upkeep::audit_counts),
         spawn_task("compare_index", ports, &stop, move |ports, stop| {
             upkeep::compare_index(ports, take_overflow.clone(), stop)

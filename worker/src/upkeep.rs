@@ -3,7 +3,7 @@
 
 use model::clock;
 use model::error::Error;
-use ops::{counts, gaps, index, live};
+use ops::{counts, expunge, gaps, index, live};
 use ports::WorkerPorts;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -43,9 +43,26 @@ pub(crate) async fn explain_gaps(ports: WorkerPorts, stop: CancellationToken) {
     repeat("explaining gaps", GAP_INTERVAL, &stop, pass).await;
 }
 
-pub(crate) async fn remove_old_changes(ports: WorkerPorts, stop: CancellationToken) {
-    let pass = || live::remove_old_changes(&*ports.store, clock::now(), BUDGET);
-    repeat("removing old changes", GAP_INTERVAL, &stop, pass).await;
+pub(crate) async fn remove_old_changes(
+    ports: WorkerPorts,
+    max_age: Duration,
+    stop: CancellationToken,
+) {
+    let pass = || live::remove_old_changes(&*ports.store, clock::now().minus(max_age), BUDGET);
+    repeat(
+        "removing old changes",
+        GAP_INTERVAL.min(max_age),
+        &stop,
+        pass,
+    )
+    .await;
+}
+
+/// A stop does not wait for it, because it can take minutes.
+pub(crate) async fn expunge(ports: WorkerPorts, interval: Duration, stop: CancellationToken) {
+    let pass = || expunge::run_if_due(&ports, interval, clock::now());
+    stop.run_until_cancelled(repeat("expunging", GAP_INTERVAL.min(interval), &stop, pass))
+        .await;
 }
 
 /// Compares the counts of chats and messages with their rows. A difference is a bug: it is logged,

@@ -244,6 +244,10 @@ impl Search for ElasticIndex {
         self.inner()?.in_use.entries(chat, after, limit).await
     }
 
+    async fn expunge(&self) -> Result<()> {
+        self.inner()?.in_use.expunge().await
+    }
+
     /// `Unavailable` when the server does not respond, refuses, or has no index in use.
     async fn ready(&self) -> Result<()> {
         self.inner()?.in_use.ready().await

@@ -218,6 +218,12 @@ impl Search for TantivyIndex {
         .await
     }
 
+    async fn expunge(&self) -> Result<()> {
+        let inner = self.inner.clone();
+        blocking(move || write::expunge(|| inner.writer(), &inner.reader).map_err(unavailable))
+            .await
+    }
+
     async fn mark_complete(&self) -> Result<()> {
         let older = self.older.lock().take();
         let Some(older) = older else {

@@ -390,6 +390,10 @@ impl Millis {
         Self(self.0 + millis)
     }
 
+    pub fn minus(self, duration: std::time::Duration) -> Self {
+        Self(self.0 - i64::try_from(duration.as_millis()).unwrap_or(self.0))
+    }
+
     /// Parses an RFC 3339 time and truncates it to milliseconds. `None` if it is malformed, before
     /// 1970 or after 9999.
     pub fn parse_rfc3339(text: &str) -> Option<Self> {

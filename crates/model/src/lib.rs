@@ -13,6 +13,7 @@ mod fixed_fields;
 mod ids;
 mod inbox;
 pub mod journal;
+mod lifetimes;
 mod metadata;
 mod network;
 mod objects;
@@ -41,6 +42,7 @@ pub use ids::{
     Number, Rev, Scope, TenantId, Token, Uid, UserId,
 };
 pub use inbox::{ChatOrder, ChatPosition, InboxEntry, MessageHead, Unread, UnreadInChat};
+pub use lifetimes::Lifetimes;
 pub use metadata::Metadata;
 pub use network::{AllowedAddresses, Network, bucket_address};
 pub use objects::{

@@ -3,7 +3,7 @@
 //! A *stub* is a row without a uid: it exists because an edit, a delete or a message of a chat
 //! arrived before the create. A *live row* has a uid and the state `Live`; only live rows are
 //! counted. A deleted row loses its content, author and metadata, but keeps its number, uid,
-//! fingerprint, revisions and times forever.
+//! revisions and times forever.
 //!
 //! An *alias* is a row for a second number of a message, assigned to a retried or late create. It
 //! has no uid and names the number under which the message is stored, in the same chat.
@@ -22,7 +22,8 @@ use strum::{AsRefStr, VariantNames};
 pub struct ChatRow {
     pub key: ChatKey,
     pub uid: Option<Uid>,
-    /// Only set if the create had an idempotency key.
+    /// Only set if the create had an idempotency key, and until the first edit or delete: it would
+    /// confirm a guess of the earlier text.
     pub fingerprint: Option<Fingerprint>,
     pub name: Option<Name>,
     pub name_rev: Rev,
@@ -51,7 +52,8 @@ pub struct MessageRow {
     /// Only set in an alias.
     pub alias_of: Option<Number>,
     pub uid: Option<Uid>,
-    /// Only set if the create had an idempotency key.
+    /// Only set if the create had an idempotency key, and until the first edit or delete: it would
+    /// confirm a guess of the earlier text.
     pub fingerprint: Option<Fingerprint>,
     pub content: Option<Content>,
     /// `ContentRevs::sum`.

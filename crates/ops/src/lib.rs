@@ -13,6 +13,7 @@ mod chats;
 pub mod counts;
 mod cpu;
 mod events;
+pub mod expunge;
 pub mod gaps;
 mod idempotency;
 mod inbox;

@@ -28,8 +28,6 @@ use ports::retry::retry;
 use ports::{ChangeLog, Upkeep};
 use std::time::Duration;
 
-/// How long changes stay in the log, in milliseconds: 7 days.
-const KEEP_CHANGES_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 /// Entries of the log removed in one transaction.
 const REMOVED_ENTRIES: u32 = 1_000;
 
@@ -82,10 +80,13 @@ pub(crate) async fn events_after(
     }))
 }
 
-/// Removes changes from the logs once the next one is older than 7 days. A reader that has seen
-/// everything can therefore be away for 7 days, however old the last change is.
-pub async fn remove_old_changes(upkeep: &dyn Upkeep, now: Millis, budget: Duration) -> Result<()> {
-    let before = now.plus(-KEEP_CHANGES_MS);
+/// Removes changes from the logs once the next one was written before `before`. So a reader that
+/// has seen everything can be away as long, however old the last change is.
+pub async fn remove_old_changes(
+    upkeep: &dyn Upkeep,
+    before: Millis,
+    budget: Duration,
+) -> Result<()> {
     let step = || {
         none_if_zero(retry(move || {
             upkeep.remove_changes(REMOVED_ENTRIES, before)

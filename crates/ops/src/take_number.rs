@@ -51,7 +51,7 @@ impl NumberRequest {
 
     /// The result of a create whose idempotency key has left this row in the store.
     pub(crate) fn replay(&self, stored: StoredRequest) -> Result<Accepted> {
-        if self.fingerprint != Some(stored.fingerprint) {
+        if !stored.is_repeated_by(self.fingerprint) {
             return Err(Error::IdempotencyMismatch);
         }
         Ok(Accepted {
@@ -119,7 +119,7 @@ impl Ops {
         let store = &self.ports.store;
         let bind = || store.bind_chat(request.tenant, request.uid, number, fingerprint);
         let bound = retry_conflicts(bind).await?;
-        if bound.fingerprint == fingerprint {
+        if bound.is_repeated_by(Some(fingerprint)) {
             Ok(bound.number)
         } else {
             Err(Error::IdempotencyMismatch)

@@ -118,7 +118,8 @@ pub struct StoredRequest {
     pub chat: Number,
     /// The message; for a chat, the chat itself.
     pub number: Number,
-    pub fingerprint: Fingerprint,
+    /// `None` once the object was edited or deleted.
+    pub fingerprint: Option<Fingerprint>,
 }
 
 /// Reads that are not bound to a tenant: for administrators and for the indexer.
@@ -142,4 +143,11 @@ pub trait GlobalReader: Send + Sync {
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>>;
     /// Keys of all message rows of a chat above `after`, ascending.
     async fn message_keys(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<MessageKey>>;
+}
+
+impl StoredRequest {
+    /// Whether a request with the same idempotency key counts as a repetition.
+    pub fn is_repeated_by(&self, fingerprint: Option<Fingerprint>) -> bool {
+        self.fingerprint.is_none() || self.fingerprint == fingerprint
+    }
 }

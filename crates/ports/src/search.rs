@@ -27,6 +27,10 @@ pub trait Search: Send + Sync {
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>>;
     /// The index entries of a chat with numbers above `after`, in ascending order.
     async fn entries(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<IndexEntry>>;
+    /// Rewrites the files of the index that still contain the words of removed or replaced
+    /// messages. A server may complete that later.
+    async fn expunge(&self) -> Result<()>;
+
     /// The index equals the store now. If queries still use an older one that was built by other
     /// rules, it is removed.
     async fn mark_complete(&self) -> Result<()> {

@@ -33,8 +33,14 @@ pub trait Upkeep: Send + Sync {
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32>;
     /// Removes about `limit` entries from the logs of changes, each followed by one that was
     /// written before `before`, and returns how many; 0 when none was left. So the newest entry of
-    /// each application stays.
+    /// each application stays, but once it is as old, only its last id does.
     async fn remove_changes(&self, limit: u32, before: Millis) -> Result<u32>;
+    /// The `now` of the last `expunge`; 0 if there was none.
+    async fn expunged_at(&self) -> Result<Millis>;
+
+    /// Removes what was deleted or replaced from the files of an embedded database.
+    async fn expunge(&self, now: Millis) -> Result<()>;
+
     /// Compares up to `limit` counts after `after` with the rows they count, each in one snapshot.
     /// Returns the differences, and where to continue unless nothing was left to check.
     async fn audit(&self, after: Option<CountKey>, limit: u32) -> Result<Audit>;

@@ -10,7 +10,7 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use telemetry::traces;
-use tokio::net::{TcpSocket, TcpListener};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Builder;
 
 /// Runs a program with its command line, which also has the subcommand `config`. The fields of `A`
@@ -118,7 +118,8 @@ pub fn bind(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListener> {
         socket.bind(address)?;
         socket.listen(BACKLOG)
     };
-    listen().with_context(|| format!("cannot listen on {address}; set {setting} to another address"))
+    listen()
+        .with_context(|| format!("cannot listen on {address}; set {setting} to another address"))
 }
 
 /// Starts tracing if the settings name a collector. `sample` is the fraction (0 to 1) of requests

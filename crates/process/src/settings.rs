@@ -13,12 +13,13 @@ pub use servers::ServerSettings;
 
 use clap::error::ErrorKind;
 use clap::{Args, ValueEnum, value_parser};
-use model::Network;
 use model::rates::Rates;
 use model::user_tokens::SigningKeys;
+use model::{Lifetimes, Network};
 use secrecy::{ExposeSecret, SecretString};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The settings of `chat-standalone`.
 #[derive(Args, Clone, Debug)]
@@ -41,6 +42,8 @@ pub struct Standalone {
     #[arg(long, env = "CHAT_FOLD_INTERVAL_MS", default_value = "1000", help_heading = "Data",
           value_parser = value_parser!(u64).range(10..=3_600_000))]
     pub fold_interval_ms: u64,
+    #[command(flatten)]
+    pub deletion: Deletion,
     #[command(flatten)]
     pub webhooks: Webhooks,
     #[command(flatten)]
@@ -77,6 +80,8 @@ pub struct Worker {
     #[command(flatten)]
     pub servers: ServerSettings,
     #[command(flatten)]
+    pub deletion: Deletion,
+    #[command(flatten)]
     pub webhooks: Webhooks,
     #[command(flatten)]
     pub process: Process,
@@ -91,6 +96,29 @@ pub struct Webhooks {
     #[arg(long = "webhook-networks", env = "CHAT_WEBHOOK_NETWORKS", value_delimiter = ',', value_name = "10.0.0.0/8",
           value_parser = Network::parse)]
     pub networks: Vec<Network>,
+}
+
+/// The settings of the programs that remove deleted data.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Deleted data")]
+pub struct Deletion {
+    /// How long events stay in the log, with the names of users. A client or webhook that is
+    /// further behind gets a reset. 1 to 604800.
+    #[arg(long, env = "CHAT_EVENTS_MAX_AGE_SECONDS", default_value = "604800", value_parser = value_parser!(u64).range(1..=604_800))]
+    events_max_age_seconds: u64,
+    /// How often deleted texts are removed from the files of the search index, and from the log of
+    /// SQLite. That can rewrite the whole index. 1 to 31536000.
+    #[arg(long, env = "CHAT_EXPUNGE_INTERVAL_SECONDS", default_value = "604800", value_parser = value_parser!(u64).range(1..=31_536_000))]
+    expunge_interval_seconds: u64,
+}
+
+impl Deletion {
+    pub fn lifetimes(&self) -> Lifetimes {
+        Lifetimes {
+            events: Duration::from_secs(self.events_max_age_seconds),
+            expunge_interval: Duration::from_secs(self.expunge_interval_seconds),
+        }
+    }
 }
 
 /// The settings that every program has.

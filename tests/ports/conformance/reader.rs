@@ -165,7 +165,7 @@ pub(crate) async fn a_uid_still_resolves_to_its_row_after_a_delete(store: Store)
     let stored = StoredRequest {
         chat: number(1),
         number: number(4),
-        fingerprint: create.fingerprint.expect("the fixture sets it"),
+        fingerprint: create.fingerprint,
     };
     let read = || async {
         let read = store.reader.message_by_uid(tenant.id, create.uid).await;
@@ -183,7 +183,7 @@ pub(crate) async fn the_uid_of_a_chat_resolves_to_its_number_even_without_a_bind
     let stored = StoredRequest {
         chat: number(4),
         number: number(4),
-        fingerprint: create.fingerprint.expect("the fixture sets it"),
+        fingerprint: create.fingerprint,
     };
     let by_uid = store.reader.chat_by_uid(tenant.id, create.uid).await;
     assert_eq!(by_uid.expect("chat_by_uid"), Some(stored));

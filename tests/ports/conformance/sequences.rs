@@ -168,7 +168,7 @@ pub(crate) async fn the_first_number_bound_to_a_chat_key_stays(store: Store) {
     let bound = StoredRequest {
         chat: number(7),
         number: number(7),
-        fingerprint,
+        fingerprint: Some(fingerprint),
     };
     assert_eq!(bind(7, fingerprint).await, bound);
     assert_eq!(bind(8, other).await, bound);

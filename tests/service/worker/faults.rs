@@ -82,6 +82,10 @@ impl Search for FaultyIndex {
     async fn digests(&self, after: Option<ChatKey>, limit: u32) -> Result<Vec<(ChatKey, Digest)>> {
         self.search.digests(after, limit).await
     }
+    async fn expunge(&self) -> Result<()> {
+        Ok(())
+    }
+
     async fn entries(&self, chat: ChatKey, after: u64, limit: u32) -> Result<Vec<IndexEntry>> {
         self.search.entries(chat, after, limit).await
     }

@@ -47,6 +47,7 @@ impl System {
             &embedded.worker_ports,
             embedded.take_overflow(),
             FOLD_INTERVAL,
+            model::Lifetimes::default(),
         )
         .await
         .unwrap();

@@ -41,7 +41,12 @@ fn main() -> ExitCode {
                 Command::Migrate(arguments) => migrate::migrate(&servers, arguments).await,
                 Command::Copy { file } => copy::copy(&servers, &file).await,
                 Command::Reconcile(arguments) => {
-                    reconcile::reconcile(&cluster(&servers, false)?, arguments).await
+                    reconcile::reconcile(
+                        &cluster(&servers, false)?,
+                        settings.deletion.lifetimes(),
+                        arguments,
+                    )
+                    .await
                 }
                 Command::Audit(arguments) => {
                     audit::audit(&identified(&servers, false).await?, arguments).await

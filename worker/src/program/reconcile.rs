@@ -4,8 +4,8 @@
 use crate::args::ReconcileArguments;
 use adapters::Cluster;
 use anyhow::Result;
-use model::{Millis, clock};
-use ops::{counts, gaps, journal, live};
+use model::{Lifetimes, Millis, clock};
+use ops::{counts, expunge, gaps, journal, live};
 use ports::WorkerPorts;
 use process::shutdown;
 use std::time::Duration;
@@ -15,13 +15,17 @@ use telemetry::metrics;
 /// minute.
 const BUDGET: Duration = Duration::from_secs(25);
 
-pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) -> Result<()> {
+pub(crate) async fn reconcile(
+    cluster: &Cluster,
+    lifetimes: Lifetimes,
+    arguments: ReconcileArguments,
+) -> Result<()> {
     let stop = shutdown::on_signal()?;
     let budget = arguments.every.unwrap_or(BUDGET).min(BUDGET);
     loop {
         let result = tokio::select! {
             () = stop.cancelled() => return Ok(()),
-            result = pass(cluster, budget) => result,
+            result = pass(cluster, lifetimes, budget) => result,
         };
         cluster.identity().check_unchanged()?;
         match (&result, arguments.every) {
@@ -45,15 +49,19 @@ pub(crate) async fn reconcile(cluster: &Cluster, arguments: ReconcileArguments) 
 
 /// Runs one pass, and returns a one-line summary. Its jobs run side by side, so one that is slow or
 /// fails does not stop the others.
-async fn pass(cluster: &Cluster, budget: Duration) -> Result<String> {
+async fn pass(cluster: &Cluster, lifetimes: Lifetimes, budget: Duration) -> Result<String> {
     cluster.store.system_id().await?;
     let (store, now) = (&*cluster.worker_ports.store, clock::now());
-    let (counted, gaps, changes) = tokio::join!(
+    let (counted, gaps, changes, expunged) = tokio::join!(
         fold_and_purge(cluster, budget),
         explain_gaps(&cluster.worker_ports, now, budget),
-        live::remove_old_changes(store, now, budget),
+        live::remove_old_changes(store, now.minus(lifetimes.events), budget),
+        expunge::run_if_due(&cluster.worker_ports, lifetimes.expunge_interval, now),
     );
     let ((folded, purged), gaps, ()) = (counted?, gaps?, changes?);
+    if let Err(error) = expunged {
+        tracing::warn!(%error, "deleted texts are still in the files of the search index; the next pass tries again");
+    }
     metrics::reconciled(now);
     Ok(format!(
         "folded {folded} ledger rows, purged {purged} rows, recorded {gaps} numbers as gaps\n"

@@ -6,6 +6,7 @@ use super::find::{self, SearchResponse};
 use super::schema::routing;
 use super::server::{REQUEST_TIMEOUT, SEARCH_TIMEOUT, Server};
 use async_trait::async_trait;
+use elasticsearch::indices::{IndicesFlushParts, IndicesForcemergeParts};
 use elasticsearch::{BulkParts, CountParts, SearchParts};
 use model::error::{Error, Result};
 use model::{AppId, ChatKey, MessageKey, Uid};
@@ -221,6 +222,29 @@ impl Search for Alias {
         let body = compare::entries(chat, after, limit);
         let response: EntriesResponse = self.search(Some(chat.app), body, REQUEST_TIMEOUT).await?;
         complete(response.entries(chat))
+    }
+
+    async fn expunge(&self) -> Result<()> {
+        let (indices, index) = (self.server.client.indices(), [self.name()]);
+        // A merge keeps the deleted documents that the last flush has not covered.
+        let flush = indices.flush(IndicesFlushParts::Index(&index)).send();
+        let mut response = self.server.receive(flush, REQUEST_TIMEOUT).await?;
+        if response.is_success() {
+            let merge = indices.forcemerge(IndicesForcemergeParts::Index(&index));
+            response = match self
+                .server
+                .receive(merge.only_expunge_deletes(true).send(), REQUEST_TIMEOUT)
+                .await
+            {
+                // It can take hours, and continues without its connection.
+                Err(Error::Busy(_)) => return Ok(()),
+                response => response?,
+            };
+        }
+        if !response.is_success() {
+            return Err(self.server.error(&response, "expunging deleted documents"));
+        }
+        Ok(())
     }
 
     async fn ready(&self) -> Result<()> {

@@ -44,6 +44,8 @@ pub(super) fn index(alias: &str, layout: IndexLayout) -> Value {
             "number_of_shards": layout.shards,
             "auto_expand_replicas": format!("0-{}", layout.replicas),
             "refresh_interval": "1s",
+            // By default, expunging skips segments with few deleted documents.
+            "merge.policy.expunge_deletes_allowed": 0,
             // With `b` = 0 the length of a message does not influence its score.
             "similarity": { "default": { "type": "BM25", "b": 0.0 } },
         },

@@ -71,6 +71,21 @@ pub(super) async fn remove_changes(tx: &mut Tx, old: &BTreeMap<AppId, i64>) -> R
 }
 
 impl SqlStore {
+    /// An old entry stays until the next one is old too, for its id. This replaces the changes of
+    /// up to `limit` such entries that name users by one that no reader gets. `old_changes` must
+    /// have found nothing, because it knows an entry by the `first` of the next one.
+    pub(super) async fn forget_users_in_changes(&self, limit: u32, before: Millis) -> Result<u32> {
+        let sql =
+            "SELECT app_id, last FROM changes WHERE noted_at < ? AND items LIKE '%@%' LIMIT ?";
+        let mut entries = 0;
+        for row in &self.fetch_all(sql, (before, limit)).await? {
+            let sql = "UPDATE changes SET first = last, items = 'e1' WHERE app_id = ? AND last = ?";
+            let key: [i64; 2] = ColumnReader::over(row).integers()?;
+            entries += u32::from(self.update_one(sql, &key[..]).await?);
+        }
+        Ok(entries)
+    }
+
     /// The last position of each application among about `limit` entries that are followed by one
     /// written before `before`. Until then, readers that have seen everything refer to the entry,
     /// and they may be away when the next one is written.

@@ -265,9 +265,7 @@ pub(super) fn damaged(what: &str) -> Error {
 /// Reads the numbers of the chat and of the object, and the fingerprint.
 pub(super) fn stored_request(row: &mut ColumnReader<'_>) -> Result<StoredRequest> {
     let (chat, number) = (row.number()?, row.number()?);
-    let fingerprint = row
-        .fingerprint()?
-        .ok_or_else(|| damaged("an idempotency key without a fingerprint"))?;
+    let fingerprint = row.fingerprint()?;
     Ok(StoredRequest {
         chat,
         number,

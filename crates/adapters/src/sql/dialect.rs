@@ -31,6 +31,9 @@ pub(super) struct Dialect {
     /// A DELETE of rows of a table with this primary key that meet a condition. Its last parameter
     /// limits how many it deletes.
     pub(super) delete_some: fn(table: &str, primary_key: &str, condition: &str) -> String,
+    /// Removes earlier versions of rows from the files of the database, if a program can. Its first
+    /// column is 0 if that has succeeded.
+    pub(super) expunge: Option<&'static str>,
     /// Translates the error of a statement.
     pub(super) classify: fn(sqlx::Error) -> Error,
     /// Translates the error of a COMMIT: either nothing was written, or the outcome is unknown.

@@ -75,6 +75,7 @@ static MYSQL: Dialect = Dialect {
         format!(" ON DUPLICATE KEY UPDATE {assignments}")
     },
     delete_some: |table, _, condition| format!("DELETE FROM {table} WHERE {condition} LIMIT ?"),
+    expunge: None,
     classify: errors::classify,
     classify_commit: errors::classify_commit,
 };

@@ -70,9 +70,9 @@ impl TextColumns {
         lengths.join(" + ")
     }
 
-    /// The assignments of an UPDATE that clears these columns.
+    /// The assignments of an UPDATE that clears these columns, and the fingerprint of their texts.
     pub(super) fn cleared(&self) -> String {
-        self.0.concat().join(" = NULL, ") + " = NULL"
+        self.0.concat().join(" = NULL, ") + " = NULL, fingerprint = NULL"
     }
 }
 

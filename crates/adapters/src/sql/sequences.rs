@@ -206,7 +206,7 @@ async fn bind_chat(
     Ok(StoredRequest {
         chat: number,
         number,
-        fingerprint,
+        fingerprint: Some(fingerprint),
     })
 }
 

@@ -59,7 +59,7 @@ async fn pool(file: &Path, size: u32, max_pages: Option<u32>) -> Result<SqlitePo
     let mut pragmas =
         "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA busy_timeout = 5000; \
                        PRAGMA wal_autocheckpoint = 2000; PRAGMA journal_size_limit = 67108864; \
-                       PRAGMA cache_size = -4000; PRAGMA temp_store = MEMORY;"
+                       PRAGMA cache_size = -4000; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;"
             .to_owned();
     if let Some(pages) = max_pages {
         pragmas.push_str(&format!("PRAGMA max_page_count = {pages};"));

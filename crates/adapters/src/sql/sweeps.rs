@@ -18,9 +18,7 @@ impl SqlStore {
         columns: [&str; N],
         limit: u32,
     ) -> Result<Vec<T>> {
-        let sql = "SELECT position FROM sweeps WHERE job = ?";
-        let row = self.fetch_optional(sql, job).await?;
-        let stored: String = row.map_or(Ok(String::new()), |row| ColumnReader::over(&row).get())?;
+        let stored = self.position_of(job).await?;
         let position: Vec<i64> = stored.split(' ').flat_map(str::parse).collect();
         let rows = self
             .rows_after(list, from, columns, position.try_into().ok(), limit.into())
@@ -30,11 +28,22 @@ impl SqlStore {
             key.map(|it| it.to_string()).join(" ")
         });
         if next != stored {
-            let or_replace =
-                (self.backend.dialect.upsert_clause)("job", "position = NEW(position)");
-            let sql = insert("sweeps", &["job", "position"], 1) + &or_replace;
-            self.update_one(sql, (job, next)).await?;
+            self.set_position(job, next).await?;
         }
         Ok(rows.into_iter().filter_map(|(_, row)| row).collect())
+    }
+
+    /// Empty if the job has not run yet.
+    pub(super) async fn position_of(&self, job: &str) -> Result<String> {
+        let row = self
+            .fetch_optional("SELECT position FROM sweeps WHERE job = ?", job)
+            .await?;
+        row.map_or(Ok(String::new()), |row| ColumnReader::over(&row).get())
+    }
+
+    pub(super) async fn set_position(&self, job: &str, position: String) -> Result<()> {
+        let or_replace = (self.backend.dialect.upsert_clause)("job", "position = NEW(position)");
+        let sql = insert("sweeps", &["job", "position"], 1) + &or_replace;
+        self.update_one(sql, (job, position)).await.map(drop)
     }
 }

@@ -15,10 +15,13 @@ use super::rows::{
 use super::watermarks::set_marks;
 use super::{SqlStore, Tx};
 use async_trait::async_trait;
-use model::error::Result;
+use model::error::{Error, Result};
 use model::rows::{Count, CountKey};
 use model::{AppId, Millis, Scope};
 use ports::{Audit, Drift, Explanation, PurgeBatch, Purged, Upkeep, Watermark};
+
+/// Its position in the table `sweeps` is a time.
+const EXPUNGE: &str = "expunge";
 
 #[async_trait]
 impl Upkeep for SqlStore {
@@ -51,9 +54,28 @@ impl Upkeep for SqlStore {
         // writers are not blocked.
         let old = self.old_changes(limit, before).await?;
         if old.is_empty() {
-            return Ok(0);
+            return self.forget_users_in_changes(limit, before).await;
         }
         self.write(async |tx| remove_changes(tx, &old).await).await
+    }
+
+    async fn expunged_at(&self) -> Result<Millis> {
+        Ok(Millis::new(
+            self.position_of(EXPUNGE).await?.parse().unwrap_or(0),
+        ))
+    }
+
+    async fn expunge(&self, now: Millis) -> Result<()> {
+        if let Some(sql) = self.backend.dialect.expunge {
+            let mut session = self.backend.session(&self.writes).await?;
+            let row = session.fetch_optional(sql, ()).await?;
+            if row.map_or(Ok(false), |row| ColumnReader::over(&row).flag())? {
+                return Err(Error::Busy(
+                    "a reader still needs the write-ahead log".into(),
+                ));
+            }
+        }
+        self.set_position(EXPUNGE, now.get().to_string()).await
     }
 
     async fn audit(&self, after: Option<CountKey>, limit: u32) -> Result<Audit> {

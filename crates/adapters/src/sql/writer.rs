@@ -19,7 +19,7 @@ use super::{SqlStore, Tx, activity, cleanups, message_counts, purge_cursors, rea
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ChatRow, ExistingRows, Keys, MessageRow, Plan, Precondition, Reply};
-use model::{AppId, Change, MessageKey, Partitions, Scope, State, Subject};
+use model::{AppId, Change, MessageKey, Partitions, Rev, Scope, State, Subject};
 use ports::{Planner, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -223,6 +223,13 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     changed.sort_by_key(|row| row.external_key.is_some());
     for row in changed {
         update(tx, "chats", &CHAT_COLUMNS, CHAT_KEY, row.parameters()).await?;
+        if row.rev > Rev::CREATED {
+            tx.run(
+                format!("UPDATE chat_keys SET fingerprint = NULL WHERE {CHAT_KEY}"),
+                row.key,
+            )
+            .await?;
+        }
     }
     for chunk in insert_chunks(new_chats, |row| 100 + row.text_bytes()) {
         let sql = insert("chats", &CHAT_COLUMNS, chunk.len());

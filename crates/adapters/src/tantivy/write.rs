@@ -8,9 +8,10 @@ use super::schema::{Fields, ORDER};
 use model::Uid;
 use ports::IndexWrite;
 use std::collections::HashMap;
+use std::ops::DerefMut;
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
 use tantivy::schema::IndexRecordOption;
-use tantivy::{DocSet, Index, IndexReader, IndexWriter, Searcher, TERMINATED};
+use tantivy::{DocSet, Index, IndexReader, IndexWriter, Searcher, SegmentMeta, TERMINATED};
 
 /// The minimum that tantivy accepts. It is used only while a batch is written.
 const MEMORY_BYTES: usize = 15_000_000;
@@ -121,6 +122,29 @@ impl Writer {
         }
         Ok(self.writer.as_mut().expect("it was just put there"))
     }
+}
+
+/// Rewrites each segment that has deleted documents, and removes the old files. Writes go on
+/// meanwhile, so a merge of theirs can make this fail.
+pub(super) fn expunge<W: DerefMut<Target = Writer>>(
+    lock: impl Fn() -> W,
+    reader: &IndexReader,
+) -> tantivy::Result<()> {
+    let segments = lock().index.searchable_segment_metas()?;
+    // An id only, because a segment's files stay as long as its description does.
+    let segments = segments
+        .into_iter()
+        .filter(SegmentMeta::has_deletes)
+        .map(|segment| segment.id());
+    for segment in Vec::from_iter(segments) {
+        let merging = lock().writer()?.merge(&[segment]);
+        merging.wait()?;
+    }
+    reader.reload()?;
+    let mut writer = lock();
+    writer.writer()?.garbage_collect_files().wait()?;
+    writer.close(reader);
+    Ok(())
 }
 
 /// For each uid the last write with the highest order. The writes keep their sequence.

@@ -197,10 +197,11 @@ impl<'a> WorkingCopy<'a> {
         };
         let mut row = stub.unwrap_or_else(|| ChatRow::stub(create.key, create.accepted_at));
         row.uid = Some(create.uid);
-        row.fingerprint = create.fingerprint;
+
         row.hide_members = create.hide_members;
         row.created_at = create.accepted_at;
         if row.rev == Rev::CREATED {
+            row.fingerprint = create.fingerprint;
             row.updated_at = create.accepted_at;
         }
         if row.state == State::Live {
@@ -269,6 +270,7 @@ impl<'a> WorkingCopy<'a> {
         let before = self.chat(key).cloned();
         let mut row = before.clone().unwrap_or_else(|| ChatRow::stub(key, at));
         change(&mut row);
+        row.fingerprint = None;
         if rev > row.rev {
             row.rev = rev;
             row.updated_at = at;
@@ -393,6 +395,7 @@ impl<'a> WorkingCopy<'a> {
         let before = self.message(key).cloned();
         let mut row = before.clone().unwrap_or_else(|| MessageRow::stub(key, at));
         change(&mut row);
+        row.fingerprint = None;
         if rev > row.rev {
             row.rev = rev;
             row.updated_at = at;
@@ -548,6 +551,9 @@ fn merge(target: &mut MessageRow, stub: &MessageRow) {
         (stub.content_revs(), &stub.content),
         (stub.metadata_rev, &stub.metadata),
     );
+    if stub.rev > Rev::CREATED {
+        target.fingerprint = None;
+    }
     if stub.rev > target.rev {
         target.rev = stub.rev;
         target.updated_at = stub.updated_at;

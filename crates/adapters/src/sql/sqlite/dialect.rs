@@ -26,6 +26,7 @@ pub(in crate::sql) static SQLITE: Dialect = Dialect {
              (SELECT {primary_key} FROM {table} WHERE {condition} LIMIT ?)"
         )
     },
+    expunge: Some("PRAGMA wal_checkpoint(TRUNCATE)"),
     classify: classify_sqlite,
     classify_commit: classify_sqlite_commit,
 };
