@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 use wire::{
     ChangedMember, ChangedReaction, ChatMember, DeletedChat, DeletedMessage, MessageWithUsers,
-    Problem, ProblemType, ReadPosition, UnreadMessage,
+    Problem, ProblemType, ReadPosition, TruncatedChat, UnreadMessage,
 };
 
 /// In the order of the OpenAPI specification.
@@ -28,7 +28,7 @@ const METHODS: [&str; 5] = ["get", "put", "post", "delete", "patch"];
             If the server runs without keys (on loopback only), no credentials are needed.",
     ),
     servers((url = "/")),
-    components(schemas(Problem, ChangedMember, ChangedReaction, ChatMember, DeletedChat, DeletedMessage, MessageWithUsers, ReadPosition, UnreadMessage)),
+    components(schemas(Problem, ChangedMember, ChangedReaction, ChatMember, DeletedChat, DeletedMessage, MessageWithUsers, ReadPosition, TruncatedChat, UnreadMessage)),
     tags(
         (name = "applications", description = "Applications. None can access the data of another."),
         (name = "keys", description = "Credentials for one application."),

@@ -169,8 +169,8 @@ number, becomes a new chat; its first line sets its name and metadata (chat.meta
 only chat creates an empty chat. number and reply_to are numbers in the file, unique within a chat:
 a reply gets the new number of the line it refers to.
 
-The first line of a chat can also set chat.key and chat.hide_members. Reactions and members follow
-the messages that they name; a profile has no chat:
+The first line of a chat can also set chat.key, chat.hide_members and chat.retention_days.
+Reactions and members follow the messages that they name; a profile has no chat:
   {\"chat\":{\"number\":7},\"reaction\":{\"message\":12,\"emoji\":\"👍\",\"user\":\"ada\"}}
   {\"chat\":{\"number\":7},\"member\":{\"user\":\"ada\",\"role\":\"reader\",\"read_through\":12,\"muted\":true}}
   {\"profile\":{\"user\":\"ada\",\"name\":\"Ada\",\"image\":\"https://..\",\"metadata\":{}}}
@@ -249,6 +249,13 @@ pub(crate) enum AppCommand {
         #[arg(long, value_name = "N")]
         users: Option<u64>,
     },
+    /// Set how long the application given by --token keeps messages; older ones are removed for good.
+    #[command(after_help = "Example:\n  chatctl app set-retention --days 90")]
+    SetRetention {
+        /// Counted from when a message was accepted [default: until it is deleted]
+        #[arg(long, value_name = "N")]
+        days: Option<u32>,
+    },
     /// Delete an application and all its chats; cannot be undone.
     Delete {
         /// Must be given here; --token and CHATCTL_TOKEN are ignored.
@@ -319,6 +326,9 @@ pub(crate) struct NewChatArguments {
     /// Only moderators see the other members.
     #[arg(long)]
     pub(crate) hide_members: bool,
+    /// Remove messages after this many days [default: as in the application]
+    #[arg(long, value_name = "N")]
+    pub(crate) retention_days: Option<u32>,
 }
 
 #[derive(Debug, Subcommand)]

@@ -136,6 +136,7 @@ async fn run_app_command(
             };
             app::set_rate_limit(&selected()?, output, &rates).await
         }
+        AppCommand::SetRetention { days } => app::set_retention(&selected()?, output, days).await,
         AppCommand::Delete { application: token } => {
             app::delete(&client.application(&token), output).await
         }

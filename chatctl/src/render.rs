@@ -74,6 +74,7 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
         quota,
         used,
         rate_limit: rates,
+        retention_days,
         created_at,
         updated_at: _,
     } = application;
@@ -89,8 +90,11 @@ pub(crate) fn application(painter: &Painter, application: &Application) -> Strin
     ];
     let line = |(name, rate): (_, Option<u64>)| Some(format!("\nrate     {name}={}/s", rate?));
     let rates: String = rates.into_iter().filter_map(line).collect();
+    let retention = retention_days.map_or(String::new(), |days| {
+        format!("\nkeeps    messages for {}", count(days.into(), "day"))
+    });
     format!(
-        "token    {}\nname     {}\nchats    {chats_count}{}\nmessages {}{}\nbytes    {}{}{rates}\ncreated  {}",
+        "token    {}\nname     {}\nchats    {chats_count}{}\nmessages {}{}\nbytes    {}{}{rates}{retention}\ncreated  {}",
         painter.bold(&escape_line(token)),
         escape_line(name),
         limit(quota.chats),
@@ -176,6 +180,12 @@ pub(crate) fn chat(painter: &Painter, chat: &Chat) -> String {
     let mut text = chat_line(painter, chat);
     if let Some(key) = &chat.key {
         push_indented(&mut text, &format!("key {}", escape_line(key)));
+    }
+    if let Some(days) = chat.retention_days {
+        push_indented(
+            &mut text,
+            &format!("keeps messages for {}", count(days.into(), "day")),
+        );
     }
     if let Some(metadata) = &chat.metadata {
         write!(text, "\n    {}", json(metadata)).expect("writing to a String cannot fail");

@@ -16,6 +16,7 @@ CREATE TABLE IF NOT EXISTS applications (
     quota_messages BIGINT,
     quota_bytes BIGINT,
     rate_limit VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin NOT NULL DEFAULT 'off',
+    retention_days BIGINT,
     idem_salt BINARY(32) NOT NULL,
     idem_key VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin UNIQUE,
     idem_fingerprint BINARY(16),
@@ -51,6 +52,9 @@ CREATE TABLE IF NOT EXISTS chats (
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata_rev BIGINT NOT NULL,
     hide_members SMALLINT NOT NULL DEFAULT 0,
+    retention_days BIGINT,
+    retention_rev BIGINT NOT NULL DEFAULT 0,
+    truncated_through BIGINT NOT NULL DEFAULT 0,
     state SMALLINT NOT NULL,
     rev BIGINT NOT NULL,
     created_at BIGINT NOT NULL,
@@ -160,8 +164,18 @@ CREATE TABLE IF NOT EXISTS purges (
     PRIMARY KEY (app_id, chat_number)
 ) ENGINE = InnoDB;
 
+-- When retention looks at a chat next. A chat without retention has a row only for its first day.
+CREATE TABLE IF NOT EXISTS truncations (
+    app_id BIGINT NOT NULL,
+    chat_number BIGINT NOT NULL,
+    due_at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, chat_number),
+    KEY truncations_by_time (due_at)
+) ENGINE = InnoDB;
+
 -- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
 -- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
+-- kind 3 removes nothing: it makes the chats from chat_number on due in truncations.
 CREATE TABLE IF NOT EXISTS cleanups (
     app_id BIGINT NOT NULL,
     kind SMALLINT NOT NULL,

@@ -11,6 +11,7 @@ CREATE TABLE applications (
     quota_messages INTEGER,
     quota_bytes INTEGER,
     rate_limit TEXT NOT NULL DEFAULT 'off',
+    retention_days INTEGER,
     idem_salt BLOB NOT NULL,
     idem_key TEXT UNIQUE,
     idem_fingerprint BLOB,
@@ -46,6 +47,9 @@ CREATE TABLE chats (
     metadata TEXT,
     metadata_rev INTEGER NOT NULL,
     hide_members INTEGER NOT NULL DEFAULT 0,
+    retention_days INTEGER,
+    retention_rev INTEGER NOT NULL DEFAULT 0,
+    truncated_through INTEGER NOT NULL DEFAULT 0,
     state INTEGER NOT NULL,
     rev INTEGER NOT NULL,
     created_at INTEGER NOT NULL,
@@ -155,8 +159,18 @@ CREATE TABLE purges (
     PRIMARY KEY (app_id, chat_number)
 ) STRICT, WITHOUT ROWID;
 
+-- When retention looks at a chat next. A chat without retention has a row only for its first day.
+CREATE TABLE truncations (
+    app_id INTEGER NOT NULL,
+    chat_number INTEGER NOT NULL,
+    due_at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, chat_number)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX truncations_by_time ON truncations (due_at);
+
 -- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
 -- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
+-- kind 3 removes nothing: it makes the chats from chat_number on due in truncations.
 CREATE TABLE cleanups (
     app_id INTEGER NOT NULL,
     kind INTEGER NOT NULL,

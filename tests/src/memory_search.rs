@@ -29,7 +29,7 @@ impl MemorySearch {
         let documents = self.documents();
         let visible = documents.values().filter_map(|write| match write {
             IndexWrite::Put(document) => Some(document),
-            IndexWrite::Remove(_) | IndexWrite::Withdraw(_) => None,
+            IndexWrite::Remove(_) | IndexWrite::Withdraw(_) | IndexWrite::Forget(_) => None,
         });
         visible.filter_map(map).collect()
     }
@@ -41,7 +41,9 @@ impl Search for MemorySearch {
         let mut documents = self.documents();
         for write in writes {
             let entry = write.entry();
-            if documents
+            if let IndexWrite::Forget(_) = write {
+                documents.remove(&entry.uid);
+            } else if documents
                 .get(&entry.uid)
                 .is_none_or(|old| old.order() <= write.order())
             {

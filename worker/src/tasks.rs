@@ -85,6 +85,9 @@ pub async fn start(
         spawn_task("fold_and_purge", ports, &stop, move |ports, stop| {
             upkeep::fold_and_purge(ports, fold_interval, stop)
         }),
+        spawn_task("remove_due_data", ports, &stop, move |ports, stop| {
+            upkeep::remove_due_data(ports, fold_interval, stop)
+        }),
         spawn_task("explain_gaps", ports, &stop, upkeep::explain_gaps),
         spawn_task("remove_old_changes", ports, &stop, move |ports, stop| {
             upkeep::remove_old_changes(ports, lifetimes.events, stop)

@@ -3,7 +3,7 @@
 
 use model::clock;
 use model::error::Error;
-use ops::{counts, expunge, gaps, index, live};
+use ops::{counts, expunge, gaps, index, live, removal};
 use ports::WorkerPorts;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -35,6 +35,17 @@ async fn fold_and_purge_once(ports: &WorkerPorts) -> Result<(), Error> {
     counts::fold(&*ports.store, BUDGET).await?;
     counts::purge(&*ports.store, &*ports.publisher, PURGE_BUDGET).await?;
     Ok(())
+}
+
+/// A stop does not wait for it: the next start continues.
+pub(crate) async fn remove_due_data(
+    ports: WorkerPorts,
+    interval: Duration,
+    stop: CancellationToken,
+) {
+    let pass = || removal::run_pass(&ports, clock::now(), BUDGET);
+    stop.run_until_cancelled(repeat("removing data that is due", interval, &stop, pass))
+        .await;
 }
 
 pub(crate) async fn explain_gaps(ports: WorkerPorts, stop: CancellationToken) {

@@ -10,13 +10,18 @@ use serde_json::{Map, Value, json};
 type Kind = (&'static str, &'static str, &'static str);
 
 /// The events of the log.
-const CHANGES: [Kind; 11] = [
+const CHANGES: [Kind; 12] = [
     ("chat.created", "Chat", "A new chat, as it is now."),
     ("chat.edited", "Chat", "An edited chat, as it is now."),
     (
         "chat.deleted",
         "DeletedChat",
         "A chat and its messages were deleted.",
+    ),
+    (
+        "chat.truncated",
+        "TruncatedChat",
+        "Retention has removed the oldest messages of a chat.",
     ),
     (
         "message.created",

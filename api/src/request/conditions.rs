@@ -38,7 +38,13 @@ impl From<&model::Message> for EntityTag {
 impl From<&model::Chat> for EntityTag {
     fn from(chat: &model::Chat) -> Self {
         let FieldRevs { text, metadata } = chat.field_revs;
-        let shown = digest(&(chat.messages_count, chat.members_count, chat.active_at));
+        let shown = digest(&(
+            chat.messages_count,
+            chat.members_count,
+            chat.active_at,
+            chat.retention_days,
+            chat.truncated_through,
+        ));
         Self(format!("{}-{}-{shown}", text.get(), metadata.get()))
     }
 }

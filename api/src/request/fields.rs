@@ -5,7 +5,10 @@
 //! together, each with a suggested fix.
 
 use crate::error::{HttpProblem, WHOLE_BODY, refuse_invalid, remove_or_use};
-use model::{Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, Role, User};
+use model::{
+    Access, Author, Content, InvalidValue, Metadata, Millis, Name, Number, RetentionDays, Role,
+    User,
+};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -372,6 +375,18 @@ impl Field for Number {
 
     fn schema() -> Value {
         json!({ "type": "integer", "format": "int64", "minimum": 1, "maximum": Self::MAX.get() })
+    }
+}
+
+impl Field for RetentionDays {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let days = whole_number(value, Self::MIN.get().into()..=Self::MAX.get().into())?;
+        Ok(Self::new(days).expect("it is in the range"))
+    }
+
+    fn schema() -> Value {
+        let about = "Messages are removed for good this many days after they were accepted.";
+        json!({ "type": "integer", "minimum": Self::MIN, "maximum": Self::MAX, "description": about })
     }
 }
 

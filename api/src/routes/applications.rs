@@ -15,7 +15,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, Uri};
 use model::rates::{Rate, Rates};
-use model::{Access, InvalidValue, Millis, Name, Quota, Token};
+use model::{Access, InvalidValue, Millis, Name, Quota, RetentionDays, Token};
 use ports::ApplicationsStart;
 use secrecy::ExposeSecret;
 use serde_json::value::RawValue;
@@ -33,7 +33,7 @@ const MAX_DEPTH: u64 = 100_000;
 pub(super) fn routes() -> Vec<Route> {
     let mut routes = routes!("applications":
         list_applications, create_application, show_application, rename_application,
-        delete_application, set_quota, set_rate_limit
+        delete_application, set_quota, set_rate_limit, set_retention
     );
     routes.extend(routes!("keys": list_keys, rotate_key, revoke_key));
     routes
@@ -103,6 +103,21 @@ impl Field for Rate {
 
     fn schema() -> Value {
         json!({ "type": "integer", "minimum": 1, "maximum": Self::MAX_PER_SECOND })
+    }
+}
+
+struct Retention(Option<RetentionDays>);
+
+impl RequestBody for Retention {
+    const NAME: &'static str = "RetentionBody";
+    const ABOUT: &'static str = "Null keeps messages until they are deleted.";
+
+    fn read(fields: &mut Fields<'_>) -> Self {
+        Self(
+            fields
+                .required::<Option<RetentionDays>>("retention_days")
+                .flatten(),
+        )
     }
 }
 
@@ -310,6 +325,25 @@ async fn set_rate_limit(
     ParsedBody(rates): ParsedBody<Rates>,
 ) -> Result<Response, HttpProblem> {
     let application = api.ops.set_rate_limit(tenant.id, rates).await?;
+    Ok(json(StatusCode::OK, &Application::from(application)))
+}
+
+/// Set how long an application keeps its messages.
+///
+/// Messages that are older already are removed for good, beginning within a minute. A chat's own `retention_days` takes precedence.
+#[utoipa::path(
+    put,
+    path = "/applications/{token}/retention",
+    responses((status = 200, description = "The application with its new retention.", body = Application)),
+)]
+async fn set_retention(
+    State(api): State<Arc<ApiState>>,
+    tenant: TenantRequest,
+    _: NoQuery,
+    _: AlreadyIdempotent,
+    ParsedBody(Retention(days)): ParsedBody<Retention>,
+) -> Result<Response, HttpProblem> {
+    let application = api.ops.set_retention(tenant.id, days).await?;
     Ok(json(StatusCode::OK, &Application::from(application)))
 }
 

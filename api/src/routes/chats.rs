@@ -53,6 +53,7 @@ impl RequestBody for NewChat {
                 .optional("hide_members")
                 .unwrap_or(false),
             external_key: fields.about(about_key).optional("key"),
+            retention_days: fields.optional("retention_days"),
             members: fields
                 .optional("members")
                 .map(|FirstMembers(members)| members)
@@ -153,6 +154,7 @@ impl RequestBody for ChatEdit {
         Self {
             name: fields.change("name"),
             metadata: fields.change("metadata"),
+            retention_days: fields.change("retention_days"),
         }
     }
 }
@@ -318,7 +320,7 @@ async fn show_chat(
     Ok(wait.add_to(response))
 }
 
-/// Change name or metadata of a chat.
+/// Change name, metadata or retention of a chat.
 ///
 /// With If-Match or `Prefer: wait`, the response comes when the change was made, and contains the chat.
 #[utoipa::path(

@@ -115,6 +115,13 @@ impl ApplicationClient<'_> {
             .await
     }
 
+    pub(crate) async fn set_retention(&self, days: Option<u32>) -> Result<Application> {
+        let body = Some(Json::of(&json!({ "retention_days": days })));
+        self.client
+            .change(Method::PUT, self.path(&["retention"]), body)
+            .await
+    }
+
     pub(crate) async fn delete(&self) -> Result<Value> {
         self.client
             .change(Method::DELETE, self.path(&[]), None)

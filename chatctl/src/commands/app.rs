@@ -68,6 +68,15 @@ pub(crate) async fn set_rate_limit(
     output.print(&limited, |painter| render::application(painter, &limited))
 }
 
+pub(crate) async fn set_retention(
+    application: &ApplicationClient<'_>,
+    output: &Output,
+    days: Option<u32>,
+) -> Result<()> {
+    let changed = application.set_retention(days).await?;
+    output.print(&changed, |painter| render::application(painter, &changed))
+}
+
 pub(crate) async fn delete(application: &ApplicationClient<'_>, output: &Output) -> Result<()> {
     let response = application.delete().await?;
     output.print(&response, |_| {

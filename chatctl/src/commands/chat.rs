@@ -21,12 +21,14 @@ pub(crate) async fn create(
         chat_key: key,
         members,
         hide_members,
+        retention_days,
     } = arguments;
     let new = NewChat {
         key,
         name,
         metadata,
         hide_members,
+        retention_days,
         members,
     };
     let (number, response) = application

@@ -116,6 +116,8 @@ struct ChatOfLine<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     hide_members: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
+    retention_days: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     metadata: Option<&'a Json>,
 }
 
@@ -137,6 +139,7 @@ impl<'a> Line<'a> {
                 name: chat.name.as_deref(),
                 key: chat.key.as_deref(),
                 hide_members: chat.hide_members,
+                retention_days: chat.retention_days,
                 metadata: chat.metadata.as_ref(),
             },
             message: None,
@@ -149,6 +152,7 @@ impl<'a> Line<'a> {
         let chat = ChatOfLine {
             key: None,
             hide_members: false,
+            retention_days: None,
             metadata: None,
             ..Self::without_message(chat).chat
         };
@@ -224,7 +228,11 @@ impl Export<'_> {
     /// `with_profiles`: also writes those of its members.
     async fn export_chat(&mut self, chat: &Chat, with_profiles: bool) -> Result<()> {
         let mut has_written_chat = false;
-        if chat.metadata.is_some() || chat.key.is_some() || chat.hide_members {
+        if chat.metadata.is_some()
+            || chat.key.is_some()
+            || chat.hide_members
+            || chat.retention_days.is_some()
+        {
             self.write(&Line::without_message(chat))?;
             has_written_chat = true;
         }

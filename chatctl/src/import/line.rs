@@ -107,6 +107,7 @@ fn chat(fields: &mut Fields) -> Result<ChatOfLine, String> {
         hide_members: fields
             .typed("hide_members", "true or false")?
             .unwrap_or(false),
+        retention_days: fields.typed("retention_days", "a whole number")?,
         members: Vec::new(),
     };
     fields.finish()?;

@@ -21,6 +21,8 @@ pub enum Subject {
     Member(ChangedMember),
     /// A reaction to this message was added (`Created`) or removed (`Deleted`).
     Reaction(Number, Reaction),
+    /// Retention has removed the messages up to this number (`Deleted`).
+    Truncation(Number),
 }
 
 /// A member right after a change.
@@ -90,6 +92,10 @@ pub enum ChangedObject {
     Chat(Chat),
     Message(Message),
     Deleted(DeletedObject),
+    Truncation {
+        chat: Number,
+        through: Number,
+    },
     Member {
         chat: Number,
         member: ChangedMember,
@@ -120,7 +126,7 @@ impl ChangedObject {
             Self::Chat(chat) => Some((chat.number, None)),
             Self::Message(message) => Some((message.chat, Some(message.number))),
             Self::Deleted(deleted) => Some((deleted.chat, deleted.message)),
-            Self::Member { .. } | Self::Reaction { .. } => None,
+            Self::Member { .. } | Self::Reaction { .. } | Self::Truncation { .. } => None,
         }
     }
 
@@ -129,7 +135,9 @@ impl ChangedObject {
         match self {
             Self::Message(message) => message.author(),
             Self::Member { member, .. } => Some(member.user.clone()),
-            Self::Chat(_) | Self::Deleted(_) | Self::Reaction { .. } => None,
+            Self::Chat(_) | Self::Deleted(_) | Self::Reaction { .. } | Self::Truncation { .. } => {
+                None
+            }
         }
     }
 
@@ -139,7 +147,9 @@ impl ChangedObject {
             Self::Chat(chat) => chat.number,
             Self::Message(message) => message.chat,
             Self::Deleted(deleted) => deleted.chat,
-            Self::Member { chat, .. } | Self::Reaction { chat, .. } => *chat,
+            Self::Member { chat, .. }
+            | Self::Reaction { chat, .. }
+            | Self::Truncation { chat, .. } => *chat,
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::{
     AppId, ChatKey, Content, ExternalKey, Fingerprint, FixedFields, IfMatch, MessageKey, Metadata,
-    Millis, Name, Partitions, Reaction, Rev, Role, State, Uid, User, text_bytes,
+    Millis, Name, Partitions, Reaction, RetentionDays, Rev, Role, State, Uid, User, text_bytes,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -67,6 +67,8 @@ pub struct CreateChat {
     pub metadata: Option<Metadata>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention_days: Option<RetentionDays>,
     /// The chat gets it unless another one has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_key: Option<ExternalKey>,
@@ -87,6 +89,12 @@ pub struct EditChat {
         skip_serializing_if = "Option::is_none"
     )]
     pub name: Option<Option<Name>>,
+    #[serde(
+        default,
+        with = "double_option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub retention_days: Option<Option<RetentionDays>>,
     #[serde(
         default,
         with = "double_option",

@@ -192,7 +192,9 @@ fn with_port(hosts: &str, port: &str) -> String {
 /// The keys of a Secret, or the files in a directory, that can replace a URL. Operators of servers
 /// write Secrets with these keys:
 /// https://servicebinding.io/spec/core/1.1.0/#well-known-secret-entries
-pub const URL_PARTS: [&str; 6] = ["host", "port", "username", "password", "database", "vhost"];
+pub const URL_PARTS: [&str; 7] = [
+    "host", "port", "username", "password", "database", "vhost", "bucket",
+];
 
 /// The keys of RabbitMQ's Secret that also describe its management API, which has another port and
 /// no path.
@@ -226,7 +228,7 @@ pub fn join_url(part: impl Fn(&str) -> Option<String>) -> Option<String> {
         (user, password) => format!("{user}:{password}@"),
     };
     let hosts = with_port(&host, &text("port"));
-    let path = encoded("database") + &encoded("vhost");
+    let path = encoded("database") + &encoded("vhost") + &encoded("bucket");
     let slash = if path.is_empty() { "" } else { "/" };
     Some(format!("//{credentials}{hosts}{slash}{path}"))
 }

@@ -14,6 +14,8 @@ pub enum EventName {
     ChatEdited,
     #[strum(serialize = "chat.deleted")]
     ChatDeleted,
+    #[strum(serialize = "chat.truncated")]
+    ChatTruncated,
     #[strum(serialize = "message.created")]
     MessageCreated,
     #[strum(serialize = "message.edited")]
@@ -51,6 +53,7 @@ impl EventName {
             Subject::Message(_) => OF_MESSAGE,
             Subject::Member(_) => OF_MEMBER,
             Subject::Reaction(..) => OF_REACTION,
+            Subject::Truncation(_) => return Self::ChatTruncated,
         };
         names[change.kind as usize]
     }
@@ -62,6 +65,7 @@ impl EventName {
             ChangedObject::Message(_) | ChangedObject::Deleted(_) => OF_MESSAGE,
             ChangedObject::Member { .. } => OF_MEMBER,
             ChangedObject::Reaction { .. } => OF_REACTION,
+            ChangedObject::Truncation { .. } => return Self::ChatTruncated,
         };
         names[kind as usize]
     }

@@ -9,7 +9,9 @@
 use crate::command::{self, Command, DecodeError, Envelope, Origin, VERSION};
 use crate::rates::Rates;
 use crate::rows::Precondition;
-use crate::{AppId, Fingerprint, KeyRecord, Millis, Name, Quota, Scope, State, Token, Uid};
+use crate::{
+    AppId, Fingerprint, KeyRecord, Millis, Name, Quota, RetentionDays, Scope, State, Token, Uid,
+};
 use serde::{Deserialize, Serialize};
 
 /// Commands beyond this size go into another entry, because brokers limit the size of a message.
@@ -53,6 +55,7 @@ pub struct ApplicationRow {
     pub name: Option<Name>,
     pub quota: Quota,
     pub rate_limit: Rates,
+    pub retention_days: Option<RetentionDays>,
     pub idem_salt: [u8; 32],
     pub idem_key: Option<String>,
     pub idem_fingerprint: Option<Fingerprint>,

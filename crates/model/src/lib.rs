@@ -21,6 +21,7 @@ mod partitions;
 mod pools;
 pub mod rates;
 mod reactions;
+mod retention;
 pub mod rows;
 pub mod search;
 mod system_id;
@@ -52,6 +53,7 @@ pub use objects::{
 pub use partitions::Partitions;
 pub use pools::PoolKind;
 pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionsOfUser};
+pub use retention::RetentionDays;
 pub use system_id::SystemId;
 pub use text::{Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};

@@ -4,7 +4,7 @@ use crate::ids::{FieldRevs, KeyId, Millis, Number, Rev, Token, Uid};
 use crate::metadata::Metadata;
 use crate::rates::Rates;
 use crate::text::{Content, Name, User};
-use crate::{ContentRevs, ExternalKey, FixedFields, MessageCounts};
+use crate::{ContentRevs, ExternalKey, FixedFields, MessageCounts, RetentionDays};
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantNames};
 
@@ -25,6 +25,7 @@ pub struct Application {
     pub quota: Quota,
     pub used: Usage,
     pub rate_limit: Rates,
+    pub retention_days: Option<RetentionDays>,
     pub created_at: Millis,
     pub updated_at: Millis,
 }
@@ -104,6 +105,11 @@ pub struct Chat {
     pub metadata: Option<Metadata>,
     pub hide_members: bool,
     pub external_key: Option<ExternalKey>,
+    /// `None`: that of the application.
+    pub retention_days: Option<RetentionDays>,
+    pub retention_rev: Rev,
+    /// The messages up to this number were removed by retention.
+    pub truncated_through: u64,
     pub messages_count: u64,
     pub members_count: u64,
     /// The highest `created_at` of its messages; without any, its own.

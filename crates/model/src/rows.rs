@@ -3,7 +3,7 @@
 //! A *stub* is a row without a uid: it exists because an edit, a delete or a message of a chat
 //! arrived before the create. A *live row* has a uid and the state `Live`; only live rows are
 //! counted. A deleted row loses its content, author and metadata, but keeps its number, uid,
-//! revisions and times forever.
+//! revisions and times, until retention removes it.
 //!
 //! An *alias* is a row for a second number of a message, assigned to a retried or late create. It
 //! has no uid and names the number under which the message is stored, in the same chat.
@@ -11,7 +11,7 @@
 use crate::{
     AppId, Author, Change, Chat, ChatKey, Content, ContentRevs, Emoji, ExternalKey, FieldRevs,
     Fingerprint, FixedFields, Member, Message, MessageCounts, MessageKey, Metadata, Millis, Name,
-    Number, ReactionKey, Rev, State, Uid, User, text_bytes,
+    Number, ReactionKey, RetentionDays, Rev, State, Uid, User, text_bytes,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -32,6 +32,10 @@ pub struct ChatRow {
     pub hide_members: bool,
     /// A stub has one if it was bound before the create was published.
     pub external_key: Option<ExternalKey>,
+    pub retention_days: Option<RetentionDays>,
+    pub retention_rev: Rev,
+    /// Retention has removed the rows of the messages up to this number.
+    pub truncated_through: u64,
     pub state: State,
     pub rev: Rev,
     pub created_at: Millis,
@@ -82,6 +86,9 @@ impl ChatRow {
             metadata_rev: Rev::CREATED,
             hide_members: false,
             external_key: None,
+            retention_days: None,
+            retention_rev: Rev::CREATED,
+            truncated_through: 0,
             state: State::Live,
             rev: Rev::CREATED,
             created_at: at,
@@ -102,6 +109,9 @@ impl ChatRow {
             metadata: self.metadata,
             hide_members: self.hide_members,
             external_key: self.external_key,
+            retention_days: self.retention_days,
+            retention_rev: self.retention_rev,
+            truncated_through: self.truncated_through,
             messages_count: totals.messages_count,
             members_count: totals.members_count,
             active_at: totals.active_at,
@@ -257,8 +267,8 @@ pub struct ExistingRows {
     pub chats: HashMap<ChatKey, ChatRow>,
     /// Those of `Keys::members` that exist.
     pub members: HashSet<(ChatKey, User)>,
-    /// Those of `Keys::parents` that exist.
-    pub parents: HashSet<ChatKey>,
+    /// Those of `Keys::parents` that exist, each with its `truncated_through`.
+    pub parents: HashMap<ChatKey, u64>,
     pub messages: HashMap<MessageKey, MessageRow>,
     /// Under the number that an alias resolves to.
     pub reactions: HashMap<ReactionKey, ReactionRow>,
@@ -285,6 +295,8 @@ pub struct Plan {
     pub message_counts: BTreeMap<(MessageKey, Option<Emoji>), i64>,
     /// What the new rows add to the activity of their chats.
     pub activity: BTreeMap<ChatKey, Activity>,
+    /// When retention has to look at these chats next.
+    pub truncations: BTreeMap<ChatKey, Millis>,
     pub ledger: Vec<LedgerEntry>,
     pub preconditions: Vec<Precondition>,
     /// What the log of each application gets, in order.

@@ -8,7 +8,7 @@ use model::error::{Error, InvalidUserToken, Result};
 use model::rates::Rates;
 use model::{
     Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, KeyRecord, Name, Page, Quota,
-    TenantId, Token, Usage, clock,
+    RetentionDays, TenantId, Token, Usage, clock,
 };
 use ports::retry::retry_conflicts;
 use ports::{ApplicationsStart, Creation, NewApplication, Store};
@@ -89,6 +89,7 @@ impl Ops {
             quota: Quota::default(),
             used: Usage::default(),
             rate_limit: Rates::OFF,
+            retention_days: None,
             created_at: new.key.created_at,
             updated_at: new.key.created_at,
         };
@@ -209,6 +210,16 @@ impl Ops {
         })
         .await?;
         // `NotFound` if it was deleted in the meantime.
+        after_commit(self.application(tenant)).await
+    }
+
+    pub async fn set_retention(
+        &self,
+        tenant: TenantId,
+        days: Option<RetentionDays>,
+    ) -> Result<Application> {
+        retry_conflicts(|| self.ports.store.set_retention(tenant, days, clock::now())).await?;
+        // `NotFound` if it is deleted.
         after_commit(self.application(tenant)).await
     }
 

@@ -100,6 +100,7 @@ impl Ops {
         let fields = (
             edit.name.as_slice(),
             edit.metadata.as_slice(),
+            edit.retention_days.as_slice(),
             &begun.if_match,
         );
         let request = NumberRequest {
@@ -109,10 +110,13 @@ impl Ops {
             ..NumberRequest::for_revision(tenant, target)
         };
         let (edits_name, edits_metadata) = (edit.name.is_some(), edit.metadata.is_some());
+        let edits_retention = edit.retention_days.is_some();
         let read = |rev| async move {
             let expected = edited_revs(rev, edits_name, edits_metadata);
             let current = self.chat(tenant, number).await?;
-            Ok(current.filter(|chat| chat.field_revs.include(expected)))
+            Ok(current.filter(|chat| {
+                chat.field_revs.include(expected) && (!edits_retention || chat.retention_rev >= rev)
+            }))
         };
         let edit = Modification::EditChat(edit);
         self.change(begun, request, target, edit, read).await

@@ -9,8 +9,8 @@ use model::command::{
 };
 use model::{
     Accepted, AppId, Chat, ChatKey, Content, ExternalKey, FieldRevs, Fingerprint, FixedFields,
-    IfMatch, Member, Message, Metadata, Millis, Name, Number, Reaction, Rev, Role, State, Uid,
-    Usage, User, text_bytes,
+    IfMatch, Member, Message, Metadata, Millis, Name, Number, Reaction, RetentionDays, Rev, Role,
+    State, Uid, Usage, User, text_bytes,
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -23,6 +23,8 @@ pub struct NewChat {
     pub metadata: Option<Metadata>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retention_days: Option<RetentionDays>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_key: Option<ExternalKey>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -45,6 +47,7 @@ pub struct NewMessage {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChatEdit {
     pub name: Option<Option<Name>>,
+    pub retention_days: Option<Option<RetentionDays>>,
     pub metadata: Option<Option<Metadata>>,
 }
 
@@ -95,6 +98,7 @@ impl NewChat {
             name,
             metadata,
             hide_members: _,
+            retention_days: _,
             external_key,
             members,
         } = self;
@@ -174,6 +178,7 @@ impl NewObject {
                 name: new.name,
                 metadata: new.metadata,
                 hide_members: new.hide_members,
+                retention_days: new.retention_days,
                 external_key: new.external_key,
                 members: new.members,
                 accepted_at,
@@ -197,10 +202,15 @@ impl ObjectChange {
     pub(crate) fn into_command(self, rev: Rev, accepted_at: Millis) -> Command {
         let (chat, if_match) = (self.target.chat, self.if_match);
         match self.modification {
-            Modification::EditChat(ChatEdit { name, metadata }) => Command::EditChat(EditChat {
+            Modification::EditChat(ChatEdit {
+                name,
+                retention_days,
+                metadata,
+            }) => Command::EditChat(EditChat {
                 key: chat,
                 rev,
                 name,
+                retention_days,
                 metadata,
                 if_match,
                 accepted_at,

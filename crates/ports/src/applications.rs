@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::rates::Rates;
 use model::{
-    AppId, Application, Fingerprint, KeyId, KeyRecord, Millis, Name, Page, Quota, TenantId, Token,
-    Usage,
+    AppId, Application, Fingerprint, KeyId, KeyRecord, Millis, Name, Page, Quota, RetentionDays,
+    TenantId, Token, Usage,
 };
 
 /// How many revoked and expired keys stay when a key is added: those that ended last.
@@ -38,6 +38,14 @@ pub trait Applications: Send + Sync {
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_rate_limit(&self, tenant: TenantId, rates: Rates, now: Millis) -> Result<bool>;
+    /// For all its chats that have no retention of their own. False when the application was deleted.
+    async fn set_retention(
+        &self,
+        tenant: TenantId,
+        days: Option<RetentionDays>,
+        now: Millis,
+    ) -> Result<bool>;
+
     /// Marks the application as deleted; `Upkeep` removes its contents later. Its row stays for
     /// good, without name and salt, so that it is never mistaken for an unknown application. False
     /// when it was deleted before.

@@ -20,6 +20,7 @@ mod profiles;
 mod queues;
 mod reactions;
 mod reading;
+mod retention;
 pub mod retry;
 mod search;
 mod store;
@@ -46,6 +47,7 @@ pub use profiles::ProfileStore;
 pub use queues::{Backlog, Deliveries, Delivery, Publisher, Settle, Settlement, Slot, Subscriber};
 pub use reactions::{ReactionFilter, Reactions};
 pub use reading::{GlobalReader, Lookup, MessagePage, Reader, StoredRequest, Window};
+pub use retention::{Retention, Truncation};
 pub use search::{
     Digest, Hit, Hits, IndexDocument, IndexEntry, IndexWrite, NewIndex, Position, Rebuild,
     SEARCH_TURN_TIMEOUT, Search, SearchRequest, Sort,

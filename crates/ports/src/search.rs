@@ -85,13 +85,16 @@ pub enum IndexWrite {
     /// The store has no row for this entry. That does not mean that the message was deleted: it
     /// may be stored again with this version, and is then found again.
     Withdraw(IndexEntry),
+    /// The row of this message is about to be removed for good. Nothing of it stays in the index,
+    /// whatever its version, so a later write can bring it back.
+    Forget(IndexEntry),
 }
 
 impl IndexWrite {
     pub fn entry(&self) -> &IndexEntry {
         match self {
             Self::Put(document) => &document.entry,
-            Self::Remove(entry) | Self::Withdraw(entry) => entry,
+            Self::Remove(entry) | Self::Withdraw(entry) | Self::Forget(entry) => entry,
         }
     }
 

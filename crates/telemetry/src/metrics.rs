@@ -27,7 +27,7 @@ pub use journal::{journal_reach, journal_status, replayed};
 pub use numbers::{number_assigned, number_block_reserved, number_gap};
 pub use process::component_ready;
 pub use queues::{delivered, enqueued, queue_missing_members, settled};
-pub use upkeep::{count_drift, damaged_row, folded, reconciled};
+pub use upkeep::{count_drift, damaged_row, folded, reconciled, retention_pass};
 
 use crate::declare;
 use prometheus::Registry;

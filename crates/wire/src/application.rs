@@ -15,6 +15,8 @@ pub struct Application {
     pub quota: Quota,
     pub used: Usage,
     pub rate_limit: RateLimit,
+    /// Messages are removed this many days after they were accepted. Null: never.
+    pub retention_days: Option<u32>,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
     pub created_at: String,
     #[cfg_attr(feature = "schema", schema(format = DateTime))]
@@ -35,6 +37,7 @@ impl From<model::Application> for Application {
                 },
             used,
             rate_limit,
+            retention_days,
             created_at,
             updated_at,
         } = application;
@@ -52,6 +55,7 @@ impl From<model::Application> for Application {
                 bytes: used.bytes,
             },
             rate_limit: rate_limit.into(),
+            retention_days: retention_days.map(model::RetentionDays::get),
             created_at: created_at.to_rfc3339(),
             updated_at: updated_at.to_rfc3339(),
         }

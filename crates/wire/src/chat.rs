@@ -18,6 +18,11 @@ pub struct Chat {
     /// Whether only moderators see the other members.
     #[serde(default)]
     pub hide_members: bool,
+    /// Messages are removed this many days after they were accepted. Null: as in the application.
+    pub retention_days: Option<u32>,
+    /// The messages up to this number were removed because of their age; 0 if none was.
+    #[serde(default)]
+    pub truncated_through: u64,
     pub messages_count: u64,
     #[serde(default)]
     pub members_count: u64,
@@ -41,6 +46,9 @@ impl From<model::Chat> for Chat {
             name,
             metadata,
             hide_members,
+            retention_days,
+            retention_rev: _,
+            truncated_through,
             messages_count,
             members_count,
             active_at,
@@ -56,6 +64,8 @@ impl From<model::Chat> for Chat {
             name: name.map(String::from),
             metadata: metadata.map(Json::from),
             hide_members,
+            retention_days: retention_days.map(model::RetentionDays::get),
+            truncated_through,
             messages_count,
             members_count,
             active_at: active_at.to_rfc3339(),
@@ -94,6 +104,16 @@ pub struct DeletedChat {
     pub rev: u64,
 }
 
+/// A chat whose oldest messages were removed.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TruncatedChat {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub chat_number: u64,
+    /// No message up to this number is left.
+    pub through: u64,
+}
+
 /// The request that creates a chat.
 #[derive(Debug, Default, PartialEq, Serialize)]
 pub struct NewChat {
@@ -105,6 +125,8 @@ pub struct NewChat {
     pub metadata: Option<Json>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hide_members: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retention_days: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<String>,
 }

@@ -4,7 +4,7 @@ use crate::chat::{Chat, DeletedChat};
 use crate::json::Json;
 use crate::member::{ChatMember, ReadPosition};
 use crate::message::DeletedMessage;
-use crate::{ChangedMember, ChangedReaction, MessageWithUsers, Users};
+use crate::{ChangedMember, ChangedReaction, MessageWithUsers, TruncatedChat, Users};
 use model::{ChangeKind, ChangedObject, DeletedObject, Signal, SignalKind};
 use serde::{Deserialize, Serialize};
 
@@ -58,6 +58,10 @@ pub fn event_data(kind: ChangeKind, object: &ChangedObject, users: Users, is_mas
             emoji: reaction.emoji.as_str().to_owned(),
             user: (!is_masked).then(|| reaction.user.into()),
             count,
+        }),
+        ChangedObject::Truncation { chat, through } => Json::of(&TruncatedChat {
+            chat_number: chat.get(),
+            through: through.get(),
         }),
         ChangedObject::Deleted(object) => deleted_data(&object),
     }

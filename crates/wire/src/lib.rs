@@ -36,7 +36,7 @@ pub use application::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, PageMeta, Quota,
     RateLimit, Usage,
 };
-pub use chat::{AdminChat, Chat, DeletedChat, NewChat};
+pub use chat::{AdminChat, Chat, DeletedChat, NewChat, TruncatedChat};
 pub use event::{Event, EventPage, event_data, signal_event};
 pub use gap::{Gap, GapCause};
 pub use inbox::{Inbox, InboxEntry, InboxEntryWithUsers, Unread};

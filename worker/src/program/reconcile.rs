@@ -5,7 +5,7 @@ use crate::args::ReconcileArguments;
 use adapters::Cluster;
 use anyhow::Result;
 use model::{Lifetimes, Millis, clock};
-use ops::{counts, expunge, gaps, journal, live};
+use ops::{counts, expunge, gaps, journal, live, removal};
 use ports::WorkerPorts;
 use process::shutdown;
 use std::time::Duration;
@@ -52,13 +52,15 @@ pub(crate) async fn reconcile(
 async fn pass(cluster: &Cluster, lifetimes: Lifetimes, budget: Duration) -> Result<String> {
     cluster.store.system_id().await?;
     let (store, now) = (&*cluster.worker_ports.store, clock::now());
-    let (counted, gaps, changes, expunged) = tokio::join!(
+    let (counted, gaps, changes, removed, expunged) = tokio::join!(
         fold_and_purge(cluster, budget),
         explain_gaps(&cluster.worker_ports, now, budget),
         live::remove_old_changes(store, now.minus(lifetimes.events), budget),
+        removal::run_pass(&cluster.worker_ports, now, budget),
         expunge::run_if_due(&cluster.worker_ports, lifetimes.expunge_interval, now),
     );
     let ((folded, purged), gaps, ()) = (counted?, gaps?, changes?);
+    let purged = purged + removed?;
     if let Err(error) = expunged {
         tracing::warn!(%error, "deleted texts are still in the files of the search index; the next pass tries again");
     }
@@ -82,7 +84,7 @@ async fn fold_and_purge(cluster: &Cluster, budget: Duration) -> Result<(u64, u64
 async fn explain_gaps(ports: &WorkerPorts, now: Millis, budget: Duration) -> Result<u64> {
     if !journal::is_database_complete(ports.journal.as_ref(), now).await? {
         tracing::warn!(
-            "no gaps are explained, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
+            "no gaps are explained and no data expires, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
         );
         return Ok(0);
     }

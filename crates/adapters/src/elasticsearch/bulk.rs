@@ -40,6 +40,12 @@ pub(super) fn bulks(writes: &[IndexWrite]) -> Vec<Bulk> {
 
 fn lines(write: &IndexWrite) -> Vec<u8> {
     let entry = write.entry();
+    if let IndexWrite::Forget(_) = write {
+        // With a version, the server would create an index that is missing.
+        let action =
+            json!({ "delete": { "_id": entry.uid, "routing": routing(entry.key.chat.app) } });
+        return format!("{action}\n").into_bytes();
+    }
     let action = json!({ "index": {
         "_id": entry.uid,
         "routing": routing(entry.key.chat.app),
@@ -60,6 +66,7 @@ pub(super) struct BulkResponse {
 
 #[derive(Deserialize)]
 pub(super) struct Item {
+    #[serde(alias = "delete")]
     index: ItemResult,
 }
 
@@ -78,7 +85,7 @@ struct ItemError {
 impl Item {
     /// Whether the alias pointed to no index.
     pub(super) fn has_no_index(&self) -> bool {
-        self.index.status == 404
+        self.index.status == 404 && self.index.error.is_some()
     }
 
     pub(super) fn result(&self) -> Result<()> {
@@ -88,6 +95,8 @@ impl Item {
             200..300 => Ok(()),
             // A version conflict: the index already has a higher version.
             409 => Ok(()),
+            // A document to delete does not exist.
+            404 if error.is_none() => Ok(()),
             400 => Err(refused(kind)),
             // A server with a full disk also responds with 403 or 429, so a retry may succeed.
             _ => Err(Error::Busy(format!(

@@ -5,13 +5,14 @@ use super::decode::{ColumnReader, DELETED, KIND_CHATS, KIND_TOTAL, LIVE, damaged
 use super::driver::Row;
 use super::list::{ListQuery, page};
 use super::statement::insert;
-use super::{SqlStore, Tx};
+use super::{SqlStore, Tx, truncations};
 use async_trait::async_trait;
 use model::error::{Error, Result};
 use model::journal::ApplicationRow;
 use model::rates::Rates;
 use model::{
-    AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, State, TenantId, Token, Usage,
+    AppId, Application, KeyId, KeyRecord, Millis, Name, Page, Quota, RetentionDays, State,
+    TenantId, Token, Usage,
 };
 use ports::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
@@ -20,7 +21,7 @@ use ports::{
 use std::cmp::Reverse;
 
 /// In the order of the fields of `ApplicationRow`.
-pub(super) const COLUMNS: [&str; 13] = [
+pub(super) const COLUMNS: [&str; 14] = [
     "app_id",
     "token",
     "name",
@@ -28,6 +29,7 @@ pub(super) const COLUMNS: [&str; 13] = [
     "quota_messages",
     "quota_bytes",
     "rate_limit",
+    "retention_days",
     "idem_salt",
     "idem_key",
     "idem_fingerprint",
@@ -45,7 +47,7 @@ const BY_IDEM_KEY: &str =
 /// The columns that `application` reads from `applications a`. The same statement counts the chats.
 fn application_columns() -> String {
     format!(
-        "a.token, a.name, a.created_at, a.updated_at, {}, {}, a.rate_limit",
+        "a.token, a.name, a.created_at, a.updated_at, {}, {}, a.rate_limit, a.retention_days",
         super::reader::count_expression(KIND_CHATS, "a.app_id", "0"),
         quota_columns()
     )
@@ -146,6 +148,25 @@ impl Applications for SqlStore {
         );
         self.update_application(tenant, sql, (rates, now, now))
             .await
+    }
+
+    async fn set_retention(
+        &self,
+        tenant: TenantId,
+        days: Option<RetentionDays>,
+        now: Millis,
+    ) -> Result<bool> {
+        let sql = format!(
+            "UPDATE applications SET retention_days = ?, {UPDATED_AT} WHERE app_id = ? AND state = {LIVE}"
+        );
+        self.write_application(async |tx| {
+            let is_found = tx.run(sql, (days, now, now, tenant)).await? > 0;
+            if is_found && days.is_some() {
+                truncations::schedule_application(tx, tenant.app(), now).await?;
+            }
+            Ok((is_found, is_found.then_some(tenant.app())))
+        })
+        .await
     }
 
     async fn delete_application(&self, tenant: TenantId, now: Millis) -> Result<bool> {
@@ -262,6 +283,7 @@ async fn create(tx: &mut Tx, new: &NewApplication) -> Result<(Creation, Option<A
         name: Some(new.name.clone()),
         quota: Quota::default(),
         rate_limit: Rates::OFF,
+        retention_days: None,
         idem_salt: new.idem_salt,
         idem_key,
         idem_fingerprint,
@@ -282,7 +304,7 @@ pub(super) async fn insert_application(tx: &mut Tx, row: &ApplicationRow) -> Res
         row.app,
         row.token,
         name,
-        (row.quota, row.rate_limit),
+        (row.quota, row.rate_limit, row.retention_days),
         idempotency,
         row.state,
         times,
@@ -436,6 +458,7 @@ fn application(row: &mut ColumnReader<'_>) -> Result<Application> {
         quota,
         used,
         rate_limit: row.rates()?,
+        retention_days: row.retention_days()?,
         created_at,
         updated_at,
     })

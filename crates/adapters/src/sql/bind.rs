@@ -9,8 +9,8 @@ use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
     AppId, Author, ChatKey, Content, Emoji, ExternalKey, Fingerprint, Image, KeyId, MessageKey,
-    Metadata, Millis, Name, Number, Quota, Reaction, Rev, Role, Scope, State, TenantId, Token, Uid,
-    User,
+    Metadata, Millis, Name, Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State,
+    TenantId, Token, Uid, User,
 };
 
 pub(super) trait Bind {
@@ -53,6 +53,7 @@ stored_as! {
     KeyId: |id| id.to_string();
     Number: |number| number.as_i64();
     Rev: |rev| rev.as_i64();
+    RetentionDays: |days| i64::from(days.get());
     Rates: |rates| rates.to_string();
     Millis: |moment| moment.get();
     State: |state| state_code(*state);

@@ -2,7 +2,7 @@
 //!
 //! `c7 e7.12 d7@YWRh,reader,0,0`: chat 7 was created, its message 12 was edited, and a member has
 //! left it. A user is in base64, here followed by the role, `muted` and `is_private`. A
-//! reaction is a message, a user and an emoji in base64: `c7.12@YWRh,8J-RjQ`.
+//! reaction is a message, a user and an emoji in base64: `c7.12@YWRh,8J-RjQ`. `d7.1.90`: retention has removed the messages 1 to 90.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -21,6 +21,7 @@ fn encode(change: &Change) -> String {
     match &change.subject {
         Subject::Chat => format!("{kind}{chat}"),
         Subject::Message(message) => format!("{kind}{chat}.{message}"),
+        Subject::Truncation(through) => format!("{kind}{chat}.1.{through}"),
         Subject::Member(member) => {
             let (user, role) = (
                 URL_SAFE_NO_PAD.encode(member.user.as_str()),
@@ -49,6 +50,7 @@ fn decode(item: &str) -> Option<Change> {
     let subject = match (&numbers[1..], &details[..]) {
         ([], []) => Subject::Chat,
         ([message], []) => Subject::Message(*message),
+        ([_, through], []) => Subject::Truncation(*through),
         ([], [user, role, muted, is_private]) => Subject::Member(ChangedMember {
             user: User::from_stored(decode_text(user)?),
             role: role.parse().ok()?,

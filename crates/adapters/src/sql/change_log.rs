@@ -143,6 +143,7 @@ impl ChangeLog for SqlStore {
             let chat = app.chat(change.chat);
             match &change.subject {
                 Subject::Chat => chats.insert(chat),
+                Subject::Truncation(_) => false,
                 Subject::Message(number) => messages.insert(chat.message(*number)),
                 Subject::Member(member) => users.insert(member.user.clone()),
                 Subject::Reaction(number, it) => {

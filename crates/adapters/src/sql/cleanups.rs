@@ -9,6 +9,7 @@ use super::driver::Parameters;
 use super::keys::{MEMBER_KEY, OF_MESSAGE, REACTION_KEY};
 use super::ledger::write_ledger;
 use super::statement::{insert, insert_chunks};
+use super::truncations::{self, SCHEDULE};
 use super::{SqlStore, Tx, message_counts};
 use model::error::Result;
 use model::rows::{CountKey, LedgerEntry};
@@ -110,14 +111,14 @@ impl SqlStore {
             .into_values()
         {
             removed += self
-                .write(async |tx| run_all(tx, &cleanups, each).await)
+                .write(async |tx| run_all(tx, &cleanups, each, now).await)
                 .await?;
         }
         Ok(removed)
     }
 }
 
-async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32) -> Result<u32> {
+async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32, now: Millis) -> Result<u32> {
     let Dialect {
         lock, share_lock, ..
     } = *tx.dialect();
@@ -132,11 +133,12 @@ async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32) -> Result<u32> {
         }
         let rows = match cleanup.kind {
             _ if !is_live => 0,
+            SCHEDULE => truncations::schedule_page(tx, cleanup.chat, each, now).await?,
             MEMBERS => remove_members(tx, cleanup.chat, each).await?,
             _ => remove_contents(tx, *cleanup, each).await?,
         };
         removed += rows;
-        if rows < each {
+        if rows < each || cleanup.kind == SCHEDULE {
             tx.run(format!("DELETE FROM cleanups WHERE {KEY}"), cleanup)
                 .await?;
             removed += 1;

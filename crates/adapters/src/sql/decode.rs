@@ -6,7 +6,7 @@ use model::rates::Rates;
 use model::rows::{Count, CountKey};
 use model::{
     AppId, ChatKey, Emoji, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis,
-    Number, Quota, Reaction, Rev, Role, Scope, State, Token, Uid, User,
+    Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State, Token, Uid, User,
 };
 use ports::StoredRequest;
 
@@ -113,6 +113,13 @@ impl<'r> ColumnReader<'r> {
             messages: limit()?,
             bytes: limit()?,
         })
+    }
+
+    pub(super) fn retention_days(&mut self) -> Result<Option<RetentionDays>> {
+        let days = |days: i64| {
+            RetentionDays::new(days.cast_unsigned()).ok_or_else(|| damaged("a retention"))
+        };
+        self.get::<Option<i64>>()?.map(days).transpose()
     }
 
     pub(super) fn rates(&mut self) -> Result<Rates> {

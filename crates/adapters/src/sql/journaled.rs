@@ -2,7 +2,7 @@
 
 use super::applications::{COLUMNS, SELECT_KEYS, insert_application, key_record};
 use super::decode::{ColumnReader, LIVE, damaged};
-use super::{SqlStore, Tx};
+use super::{SqlStore, Tx, truncations};
 use backon::Retryable;
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
@@ -91,6 +91,7 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
         name: row.text(Name::from_stored)?,
         quota: row.quota()?,
         rate_limit: row.rates()?,
+        retention_days: row.retention_days()?,
         idem_salt: row.salt()?,
         idem_key: row.get()?,
         idem_fingerprint: row.fingerprint()?,
@@ -116,12 +117,21 @@ async fn read_application(tx: &mut Tx, app: AppId) -> Result<ApplicationRow> {
 pub(super) async fn restore_application(tx: &mut Tx, row: &ApplicationRow) -> Result<()> {
     let lock = tx.dialect().lock;
     let name = row.name.as_ref().map_or("", Name::as_str);
-    let changing = (name, row.quota, row.rate_limit, row.idem_salt);
+    let changing = (
+        name,
+        row.quota,
+        row.rate_limit,
+        row.retention_days,
+        row.idem_salt,
+    );
+    if row.retention_days.is_some() && row.state == State::Live {
+        truncations::schedule_application(tx, row.app, row.updated_at).await?;
+    }
     let sql = format!("SELECT app_id FROM applications WHERE app_id = ?{lock}");
     if tx.fetch_optional(sql, row.app).await?.is_some() {
         let sql = format!(
             "UPDATE applications SET name = ?, quota_chats = ?, quota_messages = ?, quota_bytes = ?, rate_limit = ?, \
-             idem_salt = ?, idem_fingerprint = ?, state = ?, updated_at = ? \
+             retention_days = ?, idem_salt = ?, idem_fingerprint = ?, state = ?, updated_at = ? \
              WHERE app_id = ? AND state = {LIVE} AND (updated_at <= ? OR ? <> {LIVE})"
         );
         let condition = (row.app, row.updated_at, row.state);

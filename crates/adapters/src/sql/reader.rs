@@ -130,9 +130,12 @@ impl Reader for SqlStore {
         if let Some(row) = self.fetch_optional(sql, key).await? {
             let target = ColumnReader::over(&row).number()?;
             let found = self.visible_message(key.chat.message(target)).await?;
-            return found.ok_or_else(|| damaged("an alias whose target has no row"));
+            return match found {
+                None if self.is_removed(key.chat.message(target)).await? => Ok(Lookup::Deleted),
+                found => found.ok_or_else(|| damaged("an alias whose target has no row")),
+            };
         }
-        if self.chat_state(key.chat).await? == Some(State::Deleted) {
+        if self.is_removed(key).await? {
             return Ok(Lookup::Deleted);
         }
         self.gap_or_absent(Scope::Messages(key.chat), number).await
@@ -288,7 +291,7 @@ pub(super) async fn stored_requests(
 }
 
 fn chat_state_sql() -> String {
-    "SELECT c.state, a.state FROM chats c JOIN applications a ON a.app_id = c.app_id \
+    "SELECT c.state, a.state, c.truncated_through FROM chats c JOIN applications a ON a.app_id = c.app_id \
      WHERE c.app_id = ? AND c.number = ?"
         .to_owned()
 }
@@ -342,12 +345,15 @@ impl SqlStore {
         let mut tx = self.begin_read().await?;
         let found = match tx.fetch_optional(chat_state_sql(), chat).await? {
             None => Lookup::Absent,
-            Some(row) => match ColumnReader::over(&row).state_of_chat()? {
-                State::Deleted => Lookup::Deleted,
-                State::Live => {
-                    Lookup::Live(page_of_messages(&mut tx, chat, reply_to, window, limit).await?)
+            Some(row) => {
+                let mut row = ColumnReader::over(&row);
+                match (row.state_of_chat()?, row.count()?) {
+                    (State::Deleted, _) => Lookup::Deleted,
+                    (State::Live, truncated) => Lookup::Live(
+                        page_of_messages(&mut tx, chat, truncated, reply_to, window, limit).await?,
+                    ),
                 }
-            },
+            }
         };
         tx.rollback().await;
         // Its connection is free before another one is needed.
@@ -384,6 +390,15 @@ impl SqlStore {
         let row = self.fetch_optional(chat_state_sql(), chat).await?;
         row.map(|row| ColumnReader::over(&row).state_of_chat())
             .transpose()
+    }
+
+    /// Whether the chat of a message without a row is deleted, or truncated up to its number.
+    async fn is_removed(&self, key: MessageKey) -> Result<bool> {
+        let Some(row) = self.fetch_optional(chat_state_sql(), key.chat).await? else {
+            return Ok(false);
+        };
+        let mut row = ColumnReader::over(&row);
+        Ok(row.state_of_chat()? == State::Deleted || key.number.get() <= row.count()?)
     }
 
     async fn chat_without_row<T>(&self, chat: ChatKey) -> Result<Lookup<T>> {

@@ -12,7 +12,7 @@ use model::{AppId, Millis};
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 22] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 23] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
@@ -39,6 +39,7 @@ pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 22] = [
     ("sequences", "app_id, kind, chat_number"),
     ("counts", "kind, app_id, chat_number"),
     ("purges", "app_id, chat_number"),
+    ("truncations", "app_id, chat_number"),
     ("cleanups", "app_id, kind, chat_number, message_number"),
     ("count_ledger", "app_id, id"),
 ];

@@ -11,7 +11,7 @@ use model::error::Result;
 use model::rows::{ChatRow, ChatTotals, MessageRow};
 use model::{Author, Chat, Content, ExternalKey, FixedFields, Name};
 
-pub(super) const CHAT_COLUMNS: [&str; 14] = [
+pub(super) const CHAT_COLUMNS: [&str; 17] = [
     "app_id",
     "number",
     "uid",
@@ -22,6 +22,9 @@ pub(super) const CHAT_COLUMNS: [&str; 14] = [
     "metadata_rev",
     "hide_members",
     "external_key",
+    "retention_days",
+    "retention_rev",
+    "truncated_through",
     "state",
     "rev",
     "created_at",
@@ -88,6 +91,9 @@ impl Bind for ChatRow {
             metadata_rev,
             hide_members,
             external_key,
+            retention_days,
+            retention_rev,
+            truncated_through,
             state,
             rev,
             created_at,
@@ -104,6 +110,9 @@ impl Bind for ChatRow {
             metadata_rev,
             hide_members,
             external_key,
+            retention_days,
+            retention_rev,
+            truncated_through,
             state,
             rev,
             created_at,
@@ -171,6 +180,9 @@ impl ColumnReader<'_> {
             metadata_rev: self.rev()?,
             hide_members: self.flag()?,
             external_key: self.text(ExternalKey::from_stored)?,
+            retention_days: self.retention_days()?,
+            retention_rev: self.rev()?,
+            truncated_through: self.count()?,
             state: self.state()?,
             rev: self.rev()?,
             created_at: self.millis()?,

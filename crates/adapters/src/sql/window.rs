@@ -82,6 +82,7 @@ impl PageRows {
 pub(super) async fn page_of_messages(
     tx: &mut Tx,
     chat: ChatKey,
+    truncated_through: u64,
     reply_to: Option<Number>,
     window: Window,
     limit: u32,
@@ -104,7 +105,8 @@ pub(super) async fn page_of_messages(
     let start = match window {
         Window::After(after) => after,
         Window::Before(_) => rows.numbers.first().map_or(0, |first| first - 1),
-    };
+    }
+    .max(truncated_through);
     // If more rows follow, nothing is known beyond the last row that was read. At the end of the
     // chat, gaps may extend `complete_through`.
     let end = match window {

@@ -10,12 +10,12 @@ use super::dialect::Dialect;
 use super::driver::Parameters;
 use super::keys::{CHAT_KEY, EXTERNAL_KEY, MEMBER_KEY, MESSAGE_KEY, PRECONDITION_KEY};
 use super::ledger::write_ledger;
-use super::members;
 use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
 use super::watermarks::explained;
 use super::{SqlStore, Tx, activity, cleanups, message_counts, purge_cursors, reactions};
+use super::{members, truncations};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{ChatRow, ExistingRows, Keys, MessageRow, Plan, Precondition, Reply};
@@ -78,10 +78,13 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
     read_members(tx, keys, &mut existing).await?;
     for chunk in select_chunks(keys.parents.iter().copied()) {
         let condition = any_of(CHAT_KEY, chunk.len());
-        let sql = format!("SELECT app_id, number FROM chats{by_key} WHERE {condition}");
+        let sql = format!(
+            "SELECT app_id, number, truncated_through FROM chats{by_key} WHERE {condition}"
+        );
         let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
-            existing.parents.insert(ColumnReader::over(row).chat_key()?);
+            let mut row = ColumnReader::over(row);
+            existing.parents.insert(row.chat_key()?, row.count()?);
         }
     }
     read_messages_by_key(tx, &keys.messages, &mut existing).await?;
@@ -197,7 +200,7 @@ async fn read_messages(
 
 // ------------------------------------------------------------------------------------------- write
 
-async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
+pub(super) async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     let Plan {
         new_chats,
         changed_chats,
@@ -210,6 +213,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         deleted_replies,
         message_counts,
         activity,
+        truncations,
         ledger,
         preconditions,
         changes,
@@ -265,6 +269,7 @@ async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     }
     write_ledger(tx, ledger).await?;
     activity::add(tx, activity).await?;
+    truncations::schedule(tx, truncations).await?;
     let chats = new_chats.iter().chain(changed_chats);
     let deleted = chats.filter(|row| row.state == State::Deleted);
     purge_cursors::start(tx, &deleted.map(|row| row.key).collect()).await?;

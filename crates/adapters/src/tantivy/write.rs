@@ -85,9 +85,11 @@ impl Writer {
         let newer: Vec<&IndexWrite> = latest
             .into_iter()
             .filter(|write| {
-                stored
-                    .get(&write.entry().uid)
-                    .is_none_or(|stored| *stored <= write.stored_order())
+                let stored = stored.get(&write.entry().uid);
+                match write {
+                    IndexWrite::Forget(_) => stored.is_some(),
+                    _ => stored.is_none_or(|stored| *stored <= write.stored_order()),
+                }
             })
             .collect();
         if newer.is_empty() {
@@ -99,7 +101,9 @@ impl Writer {
             if stored.contains_key(&uid) {
                 writer.delete_term(fields.uid(uid));
             }
-            writer.add_document(fields.document(write))?;
+            if !matches!(write, IndexWrite::Forget(_)) {
+                writer.add_document(fields.document(write))?;
+            }
         }
         writer.commit()?;
         reader.reload()

@@ -213,6 +213,9 @@ async fn read_objects(
         } = logged.change;
         let object = match subject {
             Subject::Chat => Arc::clone(objects.get(&(chat, None))?),
+            Subject::Truncation(through) => {
+                EventObject::new(ChangedObject::Truncation { chat, through }, &profiles)
+            }
             Subject::Message(number) => Arc::clone(objects.get(&(chat, Some(number)))?),
             Subject::Reaction(message, reaction) => {
                 let key = (app.chat(chat).message(message), reaction.emoji.clone());

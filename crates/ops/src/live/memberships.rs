@@ -146,9 +146,10 @@ impl Memberships {
                     reaction.user != self.user
                         && !self.membership(*chat).is_some_and(Membership::sees_members)
                 }
-                ChangedObject::Chat(_) | ChangedObject::Message(_) | ChangedObject::Deleted(_) => {
-                    false
-                }
+                ChangedObject::Chat(_)
+                | ChangedObject::Message(_)
+                | ChangedObject::Deleted(_)
+                | ChangedObject::Truncation { .. } => false,
             };
         }
     }

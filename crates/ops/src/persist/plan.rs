@@ -12,7 +12,7 @@ use model::rows::{
 };
 use model::{
     AppId, ChatKey, Content, ContentRevs, ExternalKey, Message, MessageKey, Metadata, Millis,
-    ReactionKey, Rev, Role, State, Uid, User,
+    ReactionKey, RetentionDays, Rev, Role, State, Uid, User,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -140,6 +140,9 @@ impl<'a> WorkingCopy<'a> {
         if !self.precondition_holds(command) {
             return CommandOutcome::PreconditionFailed;
         }
+        if self.is_for_removed_message(command) {
+            return CommandOutcome::Unchanged;
+        }
         match command {
             Command::CreateChat(create) => self.create_chat(create),
             Command::EditChat(edit) => self.edit_chat(edit),
@@ -150,6 +153,26 @@ impl<'a> WorkingCopy<'a> {
             Command::SetReaction(set) => self.set_reaction(set),
             Command::IndexRows(_) => CommandOutcome::Unchanged,
         }
+    }
+
+    /// Whether retention has removed the message. A create that is too young for that was repeated
+    /// after its number became a gap, and gets another one.
+    fn is_for_removed_message(&self, command: &Command) -> bool {
+        let key = match command {
+            Command::CreateMessage(create)
+                if self.before.renumbered.contains_key(&create.key)
+                    && RetentionDays::MIN.after(create.accepted_at) > self.now =>
+            {
+                return false;
+            }
+            Command::CreateMessage(CreateMessage { key, .. })
+            | Command::EditMessage(EditMessage { key, .. })
+            | Command::DeleteMessage(DeleteMessage { key, .. })
+            | Command::SetReaction(SetReaction { key, .. }) => self.resolve(*key),
+            _ => return false,
+        };
+        let of_row = self.chat(key.chat).map(|row| &row.truncated_through);
+        of_row.or(self.before.parents.get(&key.chat)) >= Some(&key.number.get())
     }
 
     /// Whether the condition of an edit or delete holds. It is checked only once: when the command
@@ -204,6 +227,9 @@ impl<'a> WorkingCopy<'a> {
             row.fingerprint = create.fingerprint;
             row.updated_at = create.accepted_at;
         }
+        if row.retention_rev == Rev::CREATED {
+            row.retention_days = create.retention_days;
+        }
         if row.state == State::Live {
             if row.name_rev == Rev::CREATED {
                 row.name.clone_from(&create.name);
@@ -236,6 +262,15 @@ impl<'a> WorkingCopy<'a> {
     fn edit_chat(&mut self, edit: &EditChat) -> CommandOutcome {
         self.change_chat(edit.key, edit.rev, edit.accepted_at, |row| {
             let live = row.state == State::Live;
+            if let Some(days) = &edit.retention_days {
+                set_field(
+                    &mut row.retention_days,
+                    &mut row.retention_rev,
+                    edit.rev,
+                    days,
+                    true,
+                );
+            }
             if let Some(name) = &edit.name {
                 set_field(&mut row.name, &mut row.name_rev, edit.rev, name, live);
             }
@@ -285,7 +320,7 @@ impl<'a> WorkingCopy<'a> {
     /// A message may arrive before its chat. The chat then gets a stub, which can have messages but
     /// is not counted.
     fn ensure_chat(&mut self, key: ChatKey, at: Millis) {
-        if self.chat(key).is_none() && !self.before.parents.contains(&key) {
+        if self.chat(key).is_none() && !self.before.parents.contains_key(&key) {
             self.chats.insert(key, ChatRow::stub(key, at));
         }
     }

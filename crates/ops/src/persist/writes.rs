@@ -5,7 +5,9 @@ use super::changes::changes_to_log;
 use model::rows::{
     Activity, ChatRow, Count, CountKey, ExistingRows, LedgerEntry, MessageRow, Plan, ReactionRow,
 };
-use model::{ChatKey, Emoji, Member, MessageKey, Millis, ReactionKey, Role, State, User};
+use model::{
+    ChatKey, Emoji, Member, MessageKey, Millis, ReactionKey, RetentionDays, Rev, Role, State, User,
+};
 use std::collections::BTreeMap;
 
 pub(super) struct Writes<'a> {
@@ -31,6 +33,12 @@ impl<'a> Writes<'a> {
         );
         if row.is_live() && old.is_none_or(|old| old.uid.is_none()) {
             self.add_activity(row.key, 0, row.created_at);
+            self.plan
+                .truncations
+                .insert(row.key, RetentionDays::MIN.after(row.created_at));
+        }
+        if row.retention_rev != old.map_or(Rev::CREATED, |old| old.retention_rev) {
+            self.plan.truncations.insert(row.key, row.updated_at);
         }
         match old {
             None => self.plan.new_chats.push(row),

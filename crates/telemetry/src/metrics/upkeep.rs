@@ -22,6 +22,16 @@ declare_metrics!(
         "When reconciliation last succeeded, in seconds since 1970.",
         &[],
     );
+    /// Likewise.
+    static RETENTION_PASSED: IntGaugeVec = gauges(
+        "chat_retention_last_success_timestamp_seconds",
+        "When a pass of retention last succeeded, in seconds since 1970.",
+        &[],
+    );
+    static TRUNCATED_ROWS: IntCounter = counter(
+        "chat_truncated_rows_total",
+        "Rows of messages that retention has removed.",
+    );
     static COUNT_DRIFT: IntCounter = counter(
         "chat_count_drift_total",
         "Wrong counts that an audit found. Each one is a bug.",
@@ -53,4 +63,11 @@ pub fn count_drift(counts: u64) {
 /// A row in the store could not be read.
 pub fn damaged_row() {
     DAMAGED_ROWS.inc();
+}
+
+pub fn retention_pass(rows: u64, now: Millis) {
+    TRUNCATED_ROWS.inc_by(rows);
+    RETENTION_PASSED
+        .with_label_values::<&str>(&[])
+        .set(now.get() / 1_000);
 }
