@@ -7,10 +7,10 @@ use crate::error::HttpProblem;
 use crate::state::ApiState;
 use admission::{Requester, Work};
 use http::{HeaderMap, HeaderValue, header};
-use model::error::{Error, Result};
-use model::user_tokens::is_user_token;
-use model::{KeyId, Number, Role, User, clock};
-use ops::Credential;
+use model::error::{Error, InvalidUserToken, Result};
+use model::user_tokens::{VerifiedToken, is_user_token};
+use model::{KeyId, Millis, Number, Role, User, clock};
+use ops::{Caller, Credential};
 use process::settings::Auth;
 use secrecy::{ExposeSecret, SecretString};
 use std::time::Duration;
@@ -28,7 +28,8 @@ pub(crate) struct Authorization(Option<HeaderValue>);
 /// Who a request is from, as far as is known without a look-up.
 pub(crate) struct ParsedCredential<'a> {
     pub(crate) credential: Credential<'a>,
-    pub(crate) user: Option<User>,
+    /// With the time at which the token was issued.
+    pub(crate) user: Option<(User, Millis)>,
 }
 
 /// The access that a request was given. It can end while the request lasts.
@@ -93,12 +94,16 @@ impl Authorization {
             Auth::Keys { admin_keys } => (Some(&admin_keys[..]), Credential::Admin),
             Auth::None => (None, Credential::Open),
         };
-        let (user, issuer) = settings
+        let VerifiedToken {
+            user,
+            issued_at,
+            key,
+        } = settings
             .signing_keys
             .verify(sent, token, admin_keys, clock::now())?;
         Ok(ParsedCredential {
-            credential: issuer.map_or(without_key, Credential::IssuedBy),
-            user: Some(user),
+            credential: key.map_or(without_key, Credential::IssuedBy),
+            user: Some((user, issued_at)),
         })
     }
 }
@@ -120,11 +125,19 @@ impl AccessCheck {
         let checking = async {
             let ParsedCredential { credential, user } =
                 self.authorization.parse(api, &self.token)?;
-            let look_up = async || Ok(api.ops.authenticate(&self.token, credential).await?.tenant);
+            let look_up = async || Ok(api.ops.authenticate(&self.token, credential).await?);
             let recent = api.recent_look_ups.get(&self.token, credential, max_age);
-            let tenant = recent.get_or_init(look_up).await.clone()?;
-            if let (Some(user), Some((chat, role))) = (&user, self.chat)
-                && api.ops.authorize_chat(tenant, user, chat).await?.role != role
+            let caller = recent.get_or_init(look_up).await.clone()?;
+            if let Some((user, issued_at)) = &user {
+                check_not_erased(api, &caller, user, *issued_at).await?;
+            }
+            if let (Some((user, _)), Some((chat, role))) = (&user, self.chat)
+                && api
+                    .ops
+                    .authorize_chat(caller.tenant, user, chat)
+                    .await?
+                    .role
+                    != role
             {
                 return Err(Error::Forbidden(
                     "the role of the user has changed during the request; send it again",
@@ -141,6 +154,32 @@ impl AccessCheck {
             _ => Ok(()),
         }
     }
+}
+
+/// Fails if the user was erased after the token was issued. Only a token that is older than the
+/// last erasure in its application needs a look-up, and only one.
+pub(crate) async fn check_not_erased(
+    api: &ApiState,
+    caller: &Caller,
+    user: &User,
+    issued_at: Millis,
+) -> Result<()> {
+    // `issued_at` is rounded down to a second.
+    let is_before = |erased_at: Millis| issued_at.plus(1_000) <= erased_at;
+    let check = (caller.tenant, caller.erased_at, user, issued_at);
+    if !is_before(caller.erased_at) || api.not_erased.get(check).is_some() {
+        return Ok(());
+    }
+    if api
+        .ops
+        .erasure(caller.tenant, user)
+        .await?
+        .is_some_and(|erasure| is_before(erasure.erased_at))
+    {
+        return Err(InvalidUserToken::UserErased.into());
+    }
+    api.not_erased.set(check, Some(()));
+    Ok(())
 }
 
 /// Compares in constant time, so that the duration does not reveal how much of the key is correct.

@@ -3,8 +3,7 @@
 
 use crate::error::HttpProblem;
 use crate::recent::Recent;
-use model::TenantId;
-use ops::Credential;
+use ops::{Caller, Credential};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -14,7 +13,7 @@ use tokio::time::Instant;
 #[derive(Default)]
 pub(crate) struct RecentLookUps(Recent<(Instant, LookUp)>);
 
-type LookUp = Arc<OnceCell<Result<TenantId, HttpProblem>>>;
+type LookUp = Arc<OnceCell<Result<Caller, HttpProblem>>>;
 
 impl RecentLookUps {
     /// A look-up that has begun within `max_age`, or else an empty one.

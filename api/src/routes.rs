@@ -20,6 +20,7 @@ mod profiles;
 mod reactions;
 mod reads;
 mod search;
+mod user_data;
 mod webhooks;
 
 use crate::description::{DescribedHandler, RouteDescription};
@@ -77,6 +78,7 @@ pub(crate) fn all() -> Vec<Route> {
         search::routes(),
         members::routes(),
         profiles::routes(),
+        user_data::routes(),
         inbox::routes(),
         reads::routes(),
         events::routes(),

@@ -27,6 +27,8 @@ pub(crate) struct ApiState {
     /// however many they are, cannot keep it out. This grants no access.
     pub(crate) known_keys: Recent<(AppId, Arc<str>)>,
     pub(crate) recent_look_ups: RecentLookUps,
+    /// The tokens that `check_not_erased` has looked up.
+    pub(crate) not_erased: Recent<()>,
     pub(crate) pools: Pools,
 }
 
@@ -64,6 +66,7 @@ impl ApiState {
             auth_failures: AuthFailures::default(),
             known_keys: Recent::default(),
             recent_look_ups: RecentLookUps::default(),
+            not_erased: Recent::default(),
             pools,
         }
     }

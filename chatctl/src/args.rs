@@ -103,7 +103,7 @@ pub(crate) enum Command {
     /// Add, remove and list the users who can access a chat.
     #[command(subcommand)]
     Member(MemberCommand),
-    /// Set and show profiles; show the inbox of a user.
+    /// Set and show profiles; show the inbox of a user; export or erase their data.
     #[command(subcommand)]
     User(UserCommand),
     /// Add, remove and list the reactions to a message.
@@ -391,6 +391,20 @@ pub(crate) enum UserCommand {
         #[arg(long)]
         all: bool,
     },
+    /// Write all that is stored about a user as JSON Lines: profile, chats, messages and reactions.
+    #[command(after_help = "Example:\n  chatctl user export ada ada.jsonl")]
+    Export {
+        user: String,
+        #[command(flatten)]
+        target: ExportTarget,
+    },
+    /// Erase a user's messages, files, reactions, memberships and profile; cannot be undone.
+    Erase {
+        user: String,
+        /// Return only when it is done.
+        #[arg(long)]
+        wait: bool,
+    },
     /// Count what a user has not read, without muted chats.
     Unread { user: String },
 }
@@ -578,10 +592,16 @@ pub(crate) struct ImportArguments {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct ExportArguments {
+pub(crate) struct ExportTarget {
     /// The file to write; `-` is standard output.
     #[arg(default_value = "-")]
     pub(crate) file: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ExportArguments {
+    #[command(flatten)]
+    pub(crate) target: ExportTarget,
     /// Only this chat.
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) chat: Option<u64>,

@@ -11,6 +11,7 @@ mod import;
 mod output;
 mod render;
 
+use crate::args::UserCommand;
 use args::{AppCommand, Arguments, ChatCommand, Command, Settings, TokenArguments};
 use clap::Parser;
 use client::Client;
@@ -167,7 +168,11 @@ fn client(settings: &Settings, command: &Command) -> Result<Client> {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let is_bulk = matches!(
         command,
-        Command::Import(_) | Command::Export(_) | Command::Tail(_) | Command::Watch(_)
+        Command::Import(_)
+            | Command::Export(_)
+            | Command::User(UserCommand::Export { .. })
+            | Command::Tail(_)
+            | Command::Watch(_)
     );
     let default = if is_bulk {
         DEFAULT_RETRY_FOR_BULK

@@ -7,7 +7,7 @@
 -- Each of these statements commits by itself, and any of them may be the last one before a kill: all can be
 -- carried out again.
 
--- state is 2 once all other rows of a deleted application are removed.
+-- state is 2 once all other rows of a deleted application are removed. erased_at rises with each erasure, to at least its own.
 CREATE TABLE IF NOT EXISTS applications (
     app_id BIGINT NOT NULL PRIMARY KEY,
     token VARCHAR(26) CHARACTER SET ascii COLLATE ascii_bin NOT NULL UNIQUE,
@@ -17,6 +17,7 @@ CREATE TABLE IF NOT EXISTS applications (
     quota_bytes BIGINT,
     rate_limit VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin NOT NULL DEFAULT 'off',
     retention_days BIGINT,
+    erased_at BIGINT NOT NULL DEFAULT 0,
     idem_salt BINARY(32) NOT NULL,
     idem_key VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin UNIQUE,
     idem_fingerprint BINARY(16),
@@ -95,7 +96,8 @@ CREATE TABLE IF NOT EXISTS messages (
     stored_at BIGINT NOT NULL,
     updated_at BIGINT NOT NULL,
     PRIMARY KEY (app_id, chat_number, number),
-    UNIQUE KEY messages_by_uid (uid, app_id)
+    UNIQUE KEY messages_by_uid (uid, app_id),
+    KEY messages_by_author (app_id, author, chat_number, number)
 ) ENGINE = InnoDB;
 
 -- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
@@ -130,6 +132,7 @@ CREATE TABLE IF NOT EXISTS reactions (
     removed_at BIGINT,
     PRIMARY KEY (app_id, chat_number, message_number, user, emoji),
     KEY reactions_by_emoji (app_id, chat_number, message_number, state, emoji, user),
+    KEY reactions_by_user (app_id, user, state, chat_number, message_number, emoji),
     KEY reactions_by_removal (removed_at)
 ) ENGINE = InnoDB;
 
@@ -233,6 +236,17 @@ CREATE TABLE IF NOT EXISTS profiles (
     image TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     PRIMARY KEY (app_id, user)
+) ENGINE = InnoDB;
+
+-- What a user has sent up to erased_at is removed. Once that is done, only a keyed hash of the name stays, for 30 days.
+CREATE TABLE IF NOT EXISTS erasures (
+    app_id BIGINT NOT NULL,
+    user_hash BINARY(32) NOT NULL,
+    user VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
+    erased_at BIGINT NOT NULL,
+    done_at BIGINT,
+    PRIMARY KEY (app_id, user_hash),
+    KEY erasures_by_progress (done_at, app_id, erased_at)
 ) ENGINE = InnoDB;
 
 -- The position of the last change of each application.

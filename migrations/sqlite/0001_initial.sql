@@ -2,7 +2,7 @@
 -- milliseconds since 1970. A row of chats or messages without a uid is a stub: something about it came
 -- before its create. A row of messages with alias_of is a second number of the message with that number.
 
--- state is 2 once all other rows of a deleted application are removed.
+-- state is 2 once all other rows of a deleted application are removed. erased_at rises with each erasure, to at least its own.
 CREATE TABLE applications (
     app_id INTEGER NOT NULL PRIMARY KEY,
     token TEXT NOT NULL UNIQUE,
@@ -12,6 +12,7 @@ CREATE TABLE applications (
     quota_bytes INTEGER,
     rate_limit TEXT NOT NULL DEFAULT 'off',
     retention_days INTEGER,
+    erased_at INTEGER NOT NULL DEFAULT 0,
     idem_salt BLOB NOT NULL,
     idem_key TEXT UNIQUE,
     idem_fingerprint BLOB,
@@ -92,6 +93,7 @@ CREATE TABLE messages (
     PRIMARY KEY (app_id, chat_number, number)
 ) STRICT, WITHOUT ROWID;
 CREATE UNIQUE INDEX messages_by_uid ON messages (uid, app_id);
+CREATE INDEX messages_by_author ON messages (app_id, author, chat_number, number) WHERE author IS NOT NULL;
 
 -- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
 -- message, or 0. Deleted messages count for both.
@@ -126,6 +128,7 @@ CREATE TABLE reactions (
     PRIMARY KEY (app_id, chat_number, message_number, user, emoji)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX reactions_by_emoji ON reactions (app_id, chat_number, message_number, state, emoji, user);
+CREATE INDEX reactions_by_user ON reactions (app_id, user, state, chat_number, message_number, emoji);
 CREATE INDEX reactions_by_removal ON reactions (removed_at);
 
 -- How many live reactions a message has with each emoji, and with the emoji '' how many replies.
@@ -229,6 +232,17 @@ CREATE TABLE profiles (
     metadata TEXT,
     PRIMARY KEY (app_id, user)
 ) STRICT, WITHOUT ROWID;
+
+-- What a user has sent up to erased_at is removed. Once that is done, only a keyed hash of the name stays, for 30 days.
+CREATE TABLE erasures (
+    app_id INTEGER NOT NULL,
+    user_hash BLOB NOT NULL,
+    user TEXT,
+    erased_at INTEGER NOT NULL,
+    done_at INTEGER,
+    PRIMARY KEY (app_id, user_hash)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX erasures_by_progress ON erasures (done_at, app_id, erased_at);
 
 -- The position of the last change of each application.
 CREATE TABLE feeds (

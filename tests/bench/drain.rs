@@ -98,6 +98,7 @@ async fn execute(embedded: &Embedded, queue: Queue, batch: &[Command]) -> Result
 fn create_chat(key: ChatKey) -> Command {
     let now = clock::now();
     Command::CreateChat(CreateChat {
+        retention_days: None,
         key,
         uid: Uid::from_time(now, u128::from_be_bytes(clock::random_bytes())),
         fingerprint: None,

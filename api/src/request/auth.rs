@@ -8,7 +8,7 @@
 
 use super::path::{CHAT, TOKEN, path_numbers, path_parameter};
 use crate::context::RequestContext;
-use crate::credentials::{AccessCheck, Authorization, ParsedCredential};
+use crate::credentials::{AccessCheck, Authorization, ParsedCredential, check_not_erased};
 use crate::description::{Credentials, Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::limits;
@@ -273,7 +273,7 @@ async fn authenticate(
     let user_id = parsed
         .user
         .as_ref()
-        .map(|user| UserId::of(&token, user.as_str()));
+        .map(|(user, _)| UserId::of(&token, user.as_str()));
     context.record(|record| (record.key, record.user) = (parsed.key_id(), user_id));
     let ParsedCredential { credential, user } = parsed;
     let caller = look_up(api, &context, &token, credential, user_id).await;
@@ -292,10 +292,13 @@ async fn authenticate(
         context.admit(api, Requester::of(app, user_id))?;
         limits::count(api, &context, &caller, user_id).await?;
     }
+    if let Some((user, issued_at)) = &user {
+        check_not_erased(api, &caller, user, *issued_at).await?;
+    }
     let request = TenantRequest {
         id: caller.tenant,
         token,
-        user,
+        user: user.map(|(user, _)| user),
         key: caller.key,
         access: caller.access,
         membership: None,

@@ -110,7 +110,7 @@ async fn issue_token(
         tenant.issuer(&api.settings.auth),
     );
     let token = UserToken {
-        token: keys.issue(&tenant.token, &user, issuer, expires_at)?,
+        token: keys.issue(&tenant.token, &user, issuer, clock::now(), expires_at)?,
         user: user.into(),
         expires_at: expires_at.to_rfc3339(),
     };

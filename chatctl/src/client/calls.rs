@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
 use wire::{
-    Accepted, Application, ApplicationList, ApplicationWithKey, Chat, Cursor, EventPage, Json, Key,
-    List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage, NewUserToken,
-    Profile, ProfileEdit, Quota, RateLimit, SearchResult, Unread, UserToken, WebhookEdit,
+    Accepted, Application, ApplicationList, ApplicationWithKey, Chat, Cursor, Erasure, EventPage,
+    Json, Key, List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage,
+    NewUserToken, Profile, ProfileEdit, Quota, RateLimit, SearchResult, Unread, UserToken,
+    WebhookEdit,
 };
 
 /// One application on one server.
@@ -230,6 +231,18 @@ impl ApplicationClient<'_> {
                 self.path(&["users", user]),
                 Some(Json::of(edit)),
             )
+            .await
+    }
+
+    pub(crate) async fn erase_user(&self, user: &str) -> Result<Erasure> {
+        self.client
+            .change(Method::DELETE, self.path(&["users", user]), None)
+            .await
+    }
+
+    pub(crate) async fn erasure(&self, user: &str) -> Result<Erasure> {
+        self.client
+            .get(self.path(&["users", user, "erasure"]), vec![])
             .await
     }
 

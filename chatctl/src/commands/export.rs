@@ -8,7 +8,7 @@
 
 use super::read_list;
 use super::tail::complete_through;
-use crate::args::ExportArguments;
+use crate::args::{ExportArguments, ExportTarget};
 use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::{Error, Result};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -18,7 +18,10 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use wire::{Chat, Json, Member, MemberEdit, Message, NewMessage, ProblemType, Profile, Reaction};
+use wire::{
+    Chat, InboxEntry, Json, Member, MemberEdit, Message, NewMessage, ProblemType, Profile,
+    Reaction, UserReaction,
+};
 
 const PAGE: u64 = 200;
 
@@ -26,7 +29,35 @@ pub(crate) async fn export(
     application: &ApplicationClient<'_>,
     arguments: &ExportArguments,
 ) -> Result<()> {
-    let ExportArguments { file, chat } = arguments;
+    write_to(
+        application,
+        &arguments.target,
+        async |export| match arguments.chat {
+            Some(number) => export.export_chat_number(number).await,
+            None => export.export_all().await,
+        },
+    )
+    .await
+}
+
+/// `chatctl user export`. Each line is an object with one field, which says what it is.
+pub(crate) async fn export_user(
+    application: &ApplicationClient<'_>,
+    user: &str,
+    target: &ExportTarget,
+) -> Result<()> {
+    write_to(application, target, async |export| {
+        export.export_user(user).await
+    })
+    .await
+}
+
+async fn write_to(
+    application: &ApplicationClient<'_>,
+    target: &ExportTarget,
+    write: impl AsyncFnOnce(&mut Export<'_>) -> Result<()>,
+) -> Result<()> {
+    let ExportTarget { file } = target;
     let partial = partial_file(file);
     let to_terminal = file == "-" && io::IsTerminal::is_terminal(&io::stdout());
     let out: Box<dyn Write> = match file.as_str() {
@@ -44,10 +75,7 @@ pub(crate) async fn export(
         bar: progress_bar(to_terminal),
         messages: 0,
     };
-    let exported = match chat {
-        Some(number) => export.export_chat_number(*number).await,
-        None => export.export_all().await,
-    };
+    let exported = write(&mut export).await;
     let exported = exported.and_then(|()| export.flush());
     export.bar.finish_and_clear();
     let Some(partial) = partial else {
@@ -104,6 +132,21 @@ enum Addition {
         edit: MemberEdit,
     },
     Profile(Profile),
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum OfUser<'a> {
+    Profile(Profile),
+    Member {
+        chat_number: u64,
+        chat_name: Option<String>,
+        role: &'a str,
+        read_through: u64,
+        muted: bool,
+    },
+    Message(Message),
+    Reaction(UserReaction),
 }
 
 #[derive(Serialize)]
@@ -212,6 +255,35 @@ impl Export<'_> {
         let application = self.application;
         let write = |profile| self.write(&Addition::Profile(profile));
         read_list(application, &["users"], &[], None, write)
+            .await
+            .map(drop)
+    }
+
+    async fn export_user(&mut self, user: &str) -> Result<()> {
+        let application = self.application;
+        self.write(&OfUser::Profile(application.profile(user).await?))?;
+        let write = |entry: InboxEntry| {
+            // Without the last message and the other members, which are about others.
+            let InboxEntry {
+                chat,
+                role,
+                read_through,
+                muted,
+                ..
+            } = entry;
+            self.write(&OfUser::Member {
+                chat_number: chat.number,
+                chat_name: chat.name,
+                role: role.as_str(),
+                read_through,
+                muted,
+            })
+        };
+        read_list(application, &["users", user, "chats"], &[], None, write).await?;
+        let write = |message| self.write(&OfUser::Message(message));
+        read_list(application, &["users", user, "messages"], &[], None, write).await?;
+        let write = |reaction| self.write(&OfUser::Reaction(reaction));
+        read_list(application, &["users", user, "reactions"], &[], None, write)
             .await
             .map(drop)
     }

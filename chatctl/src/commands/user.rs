@@ -1,11 +1,13 @@
-//! `chatctl user`: the profile and the inbox of a user.
+//! `chatctl user`: the profile, the inbox and all data of a user.
 
+use super::export::export_user;
 use super::print_list;
 use crate::Output;
 use crate::args::UserCommand;
 use crate::commands::ApplicationClient;
 use crate::error::Result;
 use crate::render::{self, count};
+use std::time::Duration;
 use wire::ProfileEdit;
 
 pub(crate) async fn run(
@@ -61,6 +63,10 @@ pub(crate) async fn run(
             )
             .await;
         }
+        UserCommand::Export { user, target } => {
+            return export_user(application, &user, &target).await;
+        }
+        UserCommand::Erase { user, wait } => return erase(application, output, &user, wait).await,
         UserCommand::Unread { user } => {
             let unread = application.unread(&user).await?;
             let at_least = if unread.messages == model::InboxEntry::MAX_UNREAD {
@@ -76,4 +82,26 @@ pub(crate) async fn run(
         }
     };
     output.print(&profile, |painter| render::profile_line(painter, &profile))
+}
+
+async fn erase(
+    application: &ApplicationClient<'_>,
+    output: &Output,
+    user: &str,
+    wait: bool,
+) -> Result<()> {
+    let mut erasure = application.erase_user(user).await?;
+    if !wait {
+        return output.print(&erasure, |_| {
+            "the user is being erased; --wait returns when that is done".to_owned()
+        });
+    }
+    output.print_note(
+        "The user is being erased. That takes 20 seconds or more, and goes on if you stop waiting.",
+    );
+    while erasure.done_at.is_none() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        erasure = application.erasure(user).await?;
+    }
+    output.print(&erasure, |_| "the user is erased".to_owned())
 }

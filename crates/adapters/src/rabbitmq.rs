@@ -36,14 +36,14 @@ use connection::{Broker, Link};
 use deliveries::{Commands, Isolation};
 use fair_rate::PublishRate;
 use management::Management;
-use model::command::Queue;
+use model::command::{Command, Queue};
 use model::endpoint::{Endpoint, JournalLimits};
 use model::error::{Error, Result};
 use model::{Partitions, PoolKind};
 use notifications::Notifications;
 use ports::{Backlog, Deliveries, Subscriber};
 use publish::{Channels, PublishOutcome, SLOTS, batcher};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -238,5 +238,18 @@ impl Subscriber for RabbitQueue {
 
     async fn backlog(&self) -> Result<Backlog> {
         self.read_backlog().await
+    }
+
+    async fn dead_commands(&self) -> Result<Vec<(String, Command)>> {
+        let letters = self.dead_letters(usize::MAX).await?.into_iter();
+        Ok(letters
+            .filter_map(|letter| Some((letter.id, letter.envelope.ok()?.command)))
+            .collect())
+    }
+
+    async fn drop_dead_commands(&self, ids: BTreeSet<String>) -> Result<()> {
+        self.drop_dead_letters(&DeadLetterFilter::Ids(ids))
+            .await
+            .map(drop)
     }
 }

@@ -19,6 +19,7 @@ mod commits;
 mod decode;
 mod dialect;
 mod driver;
+mod erasures;
 mod fold;
 mod gaps;
 mod global_reader;

@@ -334,6 +334,20 @@ impl Command {
         }
     }
 
+    /// The users whose names the command stores.
+    pub fn users(&self) -> Vec<User> {
+        match self {
+            Self::CreateChat(command) => command.members.keys().cloned().collect(),
+            Self::CreateMessage(command) => Vec::from_iter(command.fixed.user()),
+            Self::SetReaction(command) => vec![command.reaction.user.clone()],
+            Self::EditChat(_)
+            | Self::DeleteChat(_)
+            | Self::EditMessage(_)
+            | Self::DeleteMessage(_)
+            | Self::IndexRows(_) => Vec::new(),
+        }
+    }
+
     pub fn kind(&self) -> &'static str {
         self.into()
     }

@@ -116,6 +116,8 @@ pub enum InvalidUserToken {
         "was issued with a key that was revoked, replaced or has expired, or its application was deleted"
     )]
     IssuerInvalid,
+    #[error("was issued before its user was erased")]
+    UserErased,
 }
 
 impl Error {

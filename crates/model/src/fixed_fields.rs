@@ -4,6 +4,7 @@
 //! fingerprint of a request. Code that treats the fields one by one destructures it without `..`,
 //! so it does not compile until it handles a new field.
 
+use crate::User;
 use crate::ids::Number;
 use crate::text::Author;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,11 @@ impl FixedFields {
             reply_to: _,
         } = self;
         [author.as_ref().map(Author::as_str)]
+    }
+
+    /// The author as a user.
+    pub fn user(&self) -> Option<User> {
+        Some(User::from_stored(self.author.clone()?.into()))
     }
 
     /// What a deleted message keeps: all fields except its `texts`.

@@ -10,7 +10,8 @@ use crate::command::{self, Command, DecodeError, Envelope, Origin, VERSION};
 use crate::rates::Rates;
 use crate::rows::Precondition;
 use crate::{
-    AppId, Fingerprint, KeyRecord, Millis, Name, Quota, RetentionDays, Scope, State, Token, Uid,
+    AppId, Erasure, Fingerprint, KeyRecord, Millis, Name, Quota, RetentionDays, Scope, State,
+    Token, Uid,
 };
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,8 @@ pub enum EntryKind {
     Preconditions(Vec<Precondition>),
     /// An application was created, changed or deleted.
     Application(Box<ApplicationRow>),
+    /// The erasure of a user was requested.
+    Erasure(Erasure),
     /// Blocks of numbers were reserved, up to these numbers.
     Reservation(Vec<(Scope, u64)>),
     /// A check of the journal ends here.

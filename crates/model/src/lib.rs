@@ -7,6 +7,7 @@ mod changes;
 pub mod clock;
 pub mod command;
 pub mod endpoint;
+mod erasure;
 pub mod error;
 mod event_name;
 mod fixed_fields;
@@ -36,6 +37,7 @@ pub use changes::{
     Change, ChangeKind, ChangedMember, ChangedObject, DeletedObject, EventId, LoggedChange, Signal,
     SignalKind, Subject,
 };
+pub use erasure::{Erasure, ErasureStatus};
 pub use event_name::EventName;
 pub use fixed_fields::FixedFields;
 pub use ids::{

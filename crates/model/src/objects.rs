@@ -142,8 +142,7 @@ pub struct Message {
 impl Message {
     /// The author as a user, to look up a profile.
     pub fn author(&self) -> Option<User> {
-        let author = self.fixed.author.clone()?;
-        Some(User::from_stored(author.into()))
+        self.fixed.user()
     }
 
     /// The size of a message with these fields, as quotas count it.

@@ -257,6 +257,8 @@ pub struct Keys {
     pub late: BTreeSet<MessageKey>,
     /// Edits and deletes with a condition, which may have been checked before.
     pub preconditions: BTreeSet<(ChatKey, Rev)>,
+    /// Users who may have been erased, each with the oldest acceptance of a command about them.
+    pub users: BTreeMap<(AppId, User), Millis>,
 }
 
 /// The rows that existed when the transaction had acquired its locks.
@@ -276,6 +278,8 @@ pub struct ExistingRows {
     pub renumbered: HashMap<MessageKey, Number>,
     /// Those of `Keys::preconditions` that were checked, and whether they held.
     pub preconditions: HashMap<(ChatKey, Rev), bool>,
+    /// The `erased_at` of those of `Keys::users` to whom that matters.
+    pub erased: HashMap<(AppId, User), Millis>,
 }
 
 /// What to write, decided from `ExistingRows`: one final row per key.

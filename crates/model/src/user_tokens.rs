@@ -20,7 +20,8 @@ struct Claims {
     /// The token of the application.
     aud: String,
     sub: User,
-    /// In seconds since 1970.
+    /// Both in seconds since 1970.
+    iat: i64,
     exp: i64,
     /// The key with which the application asked for the token.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,6 +38,15 @@ pub enum Issuer<'a> {
     Anyone,
     Key(KeyId),
     AdminKey(&'a str),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VerifiedToken {
+    pub user: User,
+    /// Rounded down to a second.
+    pub issued_at: Millis,
+    /// The application's key that issued it, which may have been revoked since.
+    pub key: Option<KeyId>,
 }
 
 /// The keys of `CHAT_SIGNING_KEY`. The first one signs. All are accepted, so that a key can be
@@ -60,6 +70,7 @@ impl SigningKeys {
         application: &str,
         user: &User,
         issuer: Issuer<'_>,
+        now: Millis,
         expires_at: Millis,
     ) -> Result<String> {
         let key = self.0.first().ok_or_else(|| {
@@ -74,6 +85,7 @@ impl SigningKeys {
         let claims = Claims {
             aud: application.to_owned(),
             sub: user.clone(),
+            iat: now.get().div_euclid(1_000),
             exp: expires_at.get().div_euclid(1_000),
             key: application_key,
             admin,
@@ -84,8 +96,7 @@ impl SigningKeys {
         Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// The user for whom the token was issued, and the application's key that issued it, which may
-    /// have been revoked since. Without one, it was issued with one of `admin_keys`, unless these
+    /// A token that no key of the application has issued needs one of `admin_keys`, unless these
     /// are `None` because the server requires no keys.
     pub fn verify(
         &self,
@@ -93,12 +104,13 @@ impl SigningKeys {
         application: &str,
         admin_keys: Option<&[SecretString]>,
         now: Millis,
-    ) -> Result<(User, Option<KeyId>), InvalidUserToken> {
+    ) -> Result<VerifiedToken, InvalidUserToken> {
         let claims = self.signed_claims(token);
         let (signing_key, claims) = claims.ok_or(InvalidUserToken::WrongSignature)?;
         let Claims {
             aud,
             sub,
+            iat,
             exp,
             key,
             admin,
@@ -115,7 +127,11 @@ impl SigningKeys {
         if key.is_none() && admin_keys.is_some_and(|keys| !keys.iter().any(is_issuer)) {
             return Err(InvalidUserToken::IssuerInvalid);
         }
-        Ok((sub, key))
+        Ok(VerifiedToken {
+            user: sub,
+            issued_at: Millis::new(iat.saturating_mul(1_000)),
+            key,
+        })
     }
 
     /// The key that has signed the token, and its claims.

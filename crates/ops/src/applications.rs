@@ -7,8 +7,8 @@ use admission::Work;
 use model::error::{Error, InvalidUserToken, Result};
 use model::rates::Rates;
 use model::{
-    Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, KeyRecord, Name, Page, Quota,
-    RetentionDays, TenantId, Token, Usage, clock,
+    Access, AppId, Application, Fingerprint, IdempotencyKey, KeyId, KeyRecord, Millis, Name, Page,
+    Quota, RetentionDays, TenantId, Token, Usage, clock,
 };
 use ports::retry::retry_conflicts;
 use ports::{ApplicationsStart, Creation, NewApplication, Store};
@@ -41,6 +41,8 @@ pub struct Caller {
     pub access: Access,
     /// The rates that were set for the application.
     pub rate_limit: Rates,
+    /// As in `ApplicationRecord`.
+    pub erased_at: Millis,
 }
 
 /// A new application and its first key. The key cannot be read again later.
@@ -178,6 +180,7 @@ impl Ops {
             key,
             access,
             rate_limit: found.rate_limit,
+            erased_at: found.erased_at,
         })
     }
 

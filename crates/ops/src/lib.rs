@@ -12,6 +12,7 @@ mod changes;
 mod chats;
 pub mod counts;
 mod cpu;
+pub mod erasure;
 mod events;
 pub mod expunge;
 pub mod gaps;

@@ -38,7 +38,8 @@ pub trait Applications: Send + Sync {
     async fn set_quota(&self, tenant: TenantId, quota: Quota, now: Millis) -> Result<bool>;
     /// False when the application was deleted.
     async fn set_rate_limit(&self, tenant: TenantId, rates: Rates, now: Millis) -> Result<bool>;
-    /// For all its chats that have no retention of their own. False when the application was deleted.
+    /// For all its chats that have no retention of their own. False when the application was
+    /// deleted.
     async fn set_retention(
         &self,
         tenant: TenantId,
@@ -121,6 +122,8 @@ pub struct ApplicationRecord {
     pub keys: Vec<KeyRecord>,
     pub quota: Quota,
     pub rate_limit: Rates,
+    /// Rises with each erasure, to at least its `erased_at`; 0 without any.
+    pub erased_at: Millis,
     /// As of the last fold before this was read.
     pub used: Usage,
 }

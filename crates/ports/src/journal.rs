@@ -7,7 +7,7 @@ use model::endpoint::JournalLimits;
 use model::error::Result;
 use model::journal::{ApplicationRow, Entry};
 use model::rows::Precondition;
-use model::{AppId, Millis, Scope, Uid};
+use model::{AppId, Erasure, Millis, Scope, Uid};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -78,6 +78,9 @@ pub trait Commits: Send + Sync {
     /// Stores an application again, unless its row is newer or deleted, and commits the id
     /// `commit`.
     async fn restore_application(&self, commit: Uid, row: &ApplicationRow) -> Result<()>;
+    /// Begins an erasure again, and commits the id `commit`.
+    async fn restore_erasure(&self, commit: Uid, erasure: &Erasure) -> Result<()>;
+
     /// Raises each sequence to at least this number, and commits the id `commit`.
     async fn restore_sequences(&self, commit: Uid, ends: &BTreeMap<Scope, u64>) -> Result<()>;
     /// Stores the results of conditions that have none, and commits the id `commit`.

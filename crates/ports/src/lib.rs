@@ -10,6 +10,7 @@
 mod applications;
 mod bundles;
 mod changes;
+mod erasures;
 pub mod health;
 mod inbox;
 mod journal;
@@ -35,6 +36,7 @@ pub use applications::{
 };
 pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, ChangedObjects, Notification};
+pub use erasures::Erasures;
 pub use inbox::{Inboxes, MAX_UNREAD_CHATS};
 pub use journal::{
     Commits, Cursor, CursorMove, CursorStep, Journal, JournalPorts, JournalReader, JournalStart,

@@ -1,10 +1,10 @@
 //! Publishing commands to a queue and consuming them.
 
 use async_trait::async_trait;
-use model::command::{DeadLetterReason, DecodeError, Envelope, Queue};
+use model::command::{Command, DeadLetterReason, DecodeError, Envelope, Queue};
 use model::error::{Error, Result};
 use model::{AppId, Millis, Partitions};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 /// The publishing side of the queue. `Slot::publish` returns `Ok` only when the command cannot be
 /// lost any more.
@@ -35,6 +35,16 @@ pub trait Subscriber: Send + Sync {
     fn consume(&self, queue: Queue, partition: u32) -> Box<dyn Deliveries>;
     /// How far workers have come with the confirmed commands that they have to store.
     async fn backlog(&self) -> Result<Backlog>;
+
+    /// The dead letters that can be read, each with its id. Empty for a queue that keeps none.
+    async fn dead_commands(&self) -> Result<Vec<(String, Command)>> {
+        Ok(Vec::new())
+    }
+
+    /// Deletes the dead letters with these ids.
+    async fn drop_dead_commands(&self, _ids: BTreeSet<String>) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// Confirmed commands that no worker has received yet.

@@ -5,8 +5,8 @@ use async_trait::async_trait;
 use model::error::Result;
 use model::{ChatKey, Millis, Number, RetentionDays};
 
-/// Each chat with retention has a time at which it is due, so other chats cost nothing. Both methods
-/// may run in any number of processes at once.
+/// Each chat with retention has a time at which it is due, so other chats cost nothing. Both
+/// methods may run in any number of processes at once.
 #[async_trait]
 pub trait Retention: Send + Sync {
     /// What to do in the chats that have been due longest, with about `limit` rows in all. Empty if

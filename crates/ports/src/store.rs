@@ -7,7 +7,7 @@ use crate::reading::{GlobalReader, Reader};
 use crate::upkeep::Upkeep;
 use crate::webhooks::Webhooks;
 use crate::writing::Sequences;
-use crate::{Inboxes, ProfileStore, Reactions, Retention};
+use crate::{Erasures, Inboxes, ProfileStore, Reactions, Retention};
 
 /// The traits that one database implements together. A function that needs only one of them takes
 /// that one; a `&dyn Store` coerces to it.
@@ -27,5 +27,6 @@ pub trait Store:
     + Webhooks
     + Upkeep
     + Retention
+    + Erasures
 {
 }

@@ -11,6 +11,7 @@
 mod accepted;
 mod application;
 mod chat;
+mod erasure;
 mod event;
 mod gap;
 mod inbox;
@@ -37,6 +38,7 @@ pub use application::{
     RateLimit, Usage,
 };
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat, TruncatedChat};
+pub use erasure::{Erasure, ErasureStatus};
 pub use event::{Event, EventPage, event_data, signal_event};
 pub use gap::{Gap, GapCause};
 pub use inbox::{Inbox, InboxEntry, InboxEntryWithUsers, Unread};
@@ -54,7 +56,7 @@ pub use open_enum::OpenEnum;
 pub use problem::{FieldError, Problem};
 pub use problem_type::ProblemType;
 pub use profile::{Profile, ProfileEdit, ShortProfile, Users};
-pub use reaction::{ChangedReaction, Reaction, ReactionCount, ReactionList};
+pub use reaction::{ChangedReaction, Reaction, ReactionCount, ReactionList, UserReaction};
 pub use search::{FoundMessage, SearchResult};
 pub use webhook::{
     UnreadMember, UnreadMessage, Webhook, WebhookEdit, WebhookPayload, WebhookPayloadKind,

@@ -50,3 +50,24 @@ pub struct ChangedReaction {
     /// How many reactions with this emoji the message has now.
     pub count: u64,
 }
+
+/// A reaction of one user.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct UserReaction {
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub chat_number: u64,
+    #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::number))]
+    pub message_number: u64,
+    pub emoji: String,
+}
+
+impl From<(model::MessageKey, model::Emoji)> for UserReaction {
+    fn from((message, emoji): (model::MessageKey, model::Emoji)) -> Self {
+        Self {
+            chat_number: message.chat.number.get(),
+            message_number: message.number.get(),
+            emoji: emoji.as_str().to_owned(),
+        }
+    }
+}

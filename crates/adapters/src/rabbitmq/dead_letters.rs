@@ -16,6 +16,7 @@ use model::command::{Command, DecodeError, Envelope};
 use model::error::{Error, Result};
 use ports::retry::retry;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use tokio::time::timeout;
 
 /// A command that no worker could process.
@@ -41,6 +42,7 @@ pub enum DeadLetterFilter {
     All,
     /// Those with this id.
     Id(String),
+    Ids(BTreeSet<String>),
 }
 
 impl DeadLetterFilter {
@@ -48,6 +50,7 @@ impl DeadLetterFilter {
         match self {
             Self::All => true,
             Self::Id(wanted) => wanted == id,
+            Self::Ids(wanted) => wanted.contains(id),
         }
     }
 }

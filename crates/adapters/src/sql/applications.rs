@@ -200,7 +200,7 @@ impl Applications for SqlStore {
 impl ApplicationRecords for SqlStore {
     async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>> {
         let sql = format!(
-            "SELECT a.app_id, a.idem_salt, {}, a.rate_limit FROM applications a WHERE a.token = ? AND a.state = {LIVE}",
+            "SELECT a.app_id, a.idem_salt, {}, a.rate_limit, a.erased_at FROM applications a WHERE a.token = ? AND a.state = {LIVE}",
             quota_columns()
         );
         let Some(row) = self.fetch_optional(sql, token).await? else {
@@ -210,7 +210,7 @@ impl ApplicationRecords for SqlStore {
         let app = row.app()?;
         let idem_salt = row.salt()?;
         let (quota, used) = quota_and_usage(&mut row)?;
-        let rate_limit = row.rates()?;
+        let (rate_limit, erased_at) = (row.rates()?, row.millis()?);
         let sql = format!("{SELECT_KEYS} WHERE app_id = ? ORDER BY created_at, key_id");
         let rows = self.fetch_all(sql, app).await?;
         let keys = rows.iter().map(key_record).collect::<Result<_>>()?;
@@ -221,6 +221,7 @@ impl ApplicationRecords for SqlStore {
             keys,
             quota,
             rate_limit,
+            erased_at,
             used,
         }))
     }

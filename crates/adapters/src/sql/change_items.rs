@@ -2,7 +2,8 @@
 //!
 //! `c7 e7.12 d7@YWRh,reader,0,0`: chat 7 was created, its message 12 was edited, and a member has
 //! left it. A user is in base64, here followed by the role, `muted` and `is_private`. A
-//! reaction is a message, a user and an emoji in base64: `c7.12@YWRh,8J-RjQ`. `d7.1.90`: retention has removed the messages 1 to 90.
+//! reaction is a message, a user and an emoji in base64: `c7.12@YWRh,8J-RjQ`. `d7.1.90`: retention
+//! has removed the messages 1 to 90.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -4,12 +4,12 @@ use super::decode::{ColumnReader, damaged};
 use super::journal_cursor::{LockedCursor, read_status};
 use super::restore::record_restore;
 use super::statement::{placeholders, select_chunks};
-use super::{SqlStore, Tx, journaled, sequences, writer};
+use super::{SqlStore, Tx, erasures, journaled, sequences, writer};
 use async_trait::async_trait;
 use model::error::Result;
 use model::journal::ApplicationRow;
 use model::rows::Precondition;
-use model::{AppId, Millis, Scope, Uid};
+use model::{AppId, Erasure, Millis, Scope, Uid};
 use ports::{Commits, CursorMove, CursorStep, JournalStatus, KEEP_COMMITS_MS, Lease};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -62,6 +62,14 @@ impl Commits for SqlStore {
         self.write(async |tx| {
             journaled::restore_application(tx, row).await?;
             tx.record_commit(commit, [row.app]).await
+        })
+        .await
+    }
+
+    async fn restore_erasure(&self, commit: Uid, erasure: &Erasure) -> Result<()> {
+        self.write(async |tx| {
+            erasures::begin(tx, erasure).await?;
+            tx.record_commit(commit, [erasure.app]).await
         })
         .await
     }

@@ -1,4 +1,5 @@
-//! Journals what is written to the database without a command: applications, and blocks of numbers.
+//! Journals what is written to the database without a command: applications, erasures, and blocks
+//! of numbers.
 
 use super::applications::{COLUMNS, SELECT_KEYS, insert_application, key_record};
 use super::decode::{ColumnReader, LIVE, damaged};
@@ -26,6 +27,22 @@ impl SqlStore {
         &self,
         work: impl AsyncFnOnce(&mut Tx) -> Result<(T, Option<AppId>)>,
     ) -> Result<T> {
+        self.write_journaled(async |tx| {
+            let (value, app) = work(tx).await?;
+            let Some(app) = app.filter(|_| self.journal.is_some()) else {
+                return Ok((value, None));
+            };
+            let row = Box::new(read_application(tx, app).await?);
+            Ok((value, Some((app, EntryKind::Application(row)))))
+        })
+        .await
+    }
+
+    /// The same for any entry about an application.
+    pub(super) async fn write_journaled<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Tx) -> Result<(T, Option<(AppId, EntryKind)>)>,
+    ) -> Result<T> {
         let Some(journal) = &self.journal else {
             return Ok(self.write(work).await?.0);
         };
@@ -33,20 +50,15 @@ impl SqlStore {
         journal.ready().await?;
         let commit = clock::new_uid();
         let written = self.write(async |tx| {
-            let (value, app) = work(tx).await?;
-            let Some(app) = app else {
-                return Ok((value, None));
-            };
-            tx.record_commit(commit, [app]).await?;
-            Ok((value, Some(read_application(tx, app).await?)))
+            let (value, entry) = work(tx).await?;
+            if let Some((app, _)) = entry {
+                tx.record_commit(commit, [app]).await?;
+            }
+            Ok((value, entry))
         });
-        let (value, row) = written.await?;
-        if let Some(row) = row {
-            let entry = Entry::new(
-                &[commit],
-                clock::now(),
-                EntryKind::Application(Box::new(row)),
-            );
+        let (value, entry) = written.await?;
+        if let Some((_, kind)) = entry {
+            let entry = Entry::new(&[commit], clock::now(), kind);
             journal.append(&entry).await.map_err(|error| {
                 tracing::warn!(%error, "an application was changed, but that was not journaled; the client gets outcome-unknown and should repeat the request");
                 Error::OutcomeUnknown {

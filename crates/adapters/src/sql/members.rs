@@ -270,6 +270,26 @@ async fn change(
     Ok(Number::new(read_through).filter(|_| read_through > old.read_through))
 }
 
+/// Removes a user from up to `limit` chats, and returns from how many.
+pub(super) async fn remove_from_all(
+    tx: &mut Tx,
+    app: AppId,
+    user: &User,
+    limit: u32,
+) -> Result<u32> {
+    let Dialect { by_key, lock, .. } = *tx.dialect();
+    let sql = format!(
+        "SELECT chat_number, {MEMBER} FROM members{by_key} WHERE app_id = ? AND user = ? LIMIT ?{lock}"
+    );
+    let mut removed = 0;
+    for row in &tx.fetch_all(sql, (app, user, limit)).await? {
+        let mut row = ColumnReader::over(row);
+        remove(tx, app.chat(row.number()?), member(&mut row)?).await?;
+        removed += 1;
+    }
+    Ok(removed)
+}
+
 async fn remove(tx: &mut Tx, chat: ChatKey, member: Member) -> Result<()> {
     let sql = format!("DELETE FROM members WHERE {MEMBER_KEY}");
     tx.run(sql, (chat, &member.user)).await?;

@@ -131,3 +131,27 @@ async fn edit_profile(
     .await?;
     Ok(new)
 }
+
+/// Returns whether there was one.
+pub(super) async fn remove(tx: &mut Tx, app: AppId, user: &User) -> Result<bool> {
+    let sql = format!(
+        "SELECT {} FROM profiles WHERE {PROFILE_KEY}{}",
+        PROFILES.columns,
+        tx.dialect().lock
+    );
+    let Some(row) = tx.fetch_optional(sql, (app, user)).await? else {
+        return Ok(false);
+    };
+    let bytes = profile(&mut ColumnReader::over(&row))?.text_bytes(user);
+    tx.run(
+        format!("DELETE FROM profiles WHERE {PROFILE_KEY}"),
+        (app, user),
+    )
+    .await?;
+    write_ledger(
+        tx,
+        &[LedgerEntry::of_bytes(CountKey::ChatsOf(app), bytes, 0)],
+    )
+    .await?;
+    Ok(true)
+}

@@ -12,7 +12,7 @@ use model::{AppId, Millis};
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 23] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 24] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
@@ -29,6 +29,7 @@ pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 23] = [
     ),
     ("members", "app_id, user, chat_number"),
     ("profiles", "app_id, user"),
+    ("erasures", "app_id, user_hash"),
     ("preconditions", "app_id, chat_number, rev"),
     ("changes", "app_id, last"),
     ("feeds", "app_id"),
@@ -70,6 +71,7 @@ impl SqlStore {
         for (table, key, time) in [
             ("api_keys", "app_id, key_id", "revoked_at"),
             ("api_keys", "app_id, key_id", "expires_at"),
+            ("erasures", "app_id, user_hash", "done_at"),
             ("preconditions", "app_id, chat_number, rev", "checked_at"),
             (
                 "reactions",

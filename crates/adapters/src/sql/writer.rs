@@ -14,7 +14,7 @@ use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
 use super::watermarks::explained;
-use super::{SqlStore, Tx, activity, cleanups, message_counts, purge_cursors, reactions};
+use super::{SqlStore, Tx, activity, cleanups, erasures, message_counts, purge_cursors, reactions};
 use super::{members, truncations};
 use async_trait::async_trait;
 use model::error::Result;
@@ -53,15 +53,28 @@ async fn read(tx: &mut Tx, keys: &Keys) -> Result<ExistingRows> {
         by_uid,
         ..
     } = *tx.dialect();
+    let mut erased_at = BTreeMap::new();
     for chunk in select_chunks(keys.apps.iter().copied()) {
         let sql = format!(
-            "SELECT app_id, state FROM applications{by_key} WHERE app_id IN ({}){share_lock}",
+            "SELECT app_id, state, erased_at FROM applications{by_key} WHERE app_id IN ({}){share_lock}",
             placeholders(chunk.len())
         );
         let rows = tx.fetch_all(sql, &chunk).await?;
         for row in &rows {
             let mut row = ColumnReader::over(row);
-            existing.apps.insert(row.app()?, row.state()?);
+            let app = row.app()?;
+            existing.apps.insert(app, row.state()?);
+            erased_at.insert(app, row.millis()?);
+        }
+    }
+    for (app, erased_at) in erased_at {
+        let users = keys
+            .users
+            .iter()
+            .filter(|((of, _), accepted_at)| *of == app && **accepted_at <= erased_at);
+        let users = Vec::from_iter(users.map(|((_, user), _)| user));
+        for (user, status) in erasures::statuses(tx.session(), app, users).await? {
+            existing.erased.insert((app, user), status.erased_at);
         }
     }
     for chunk in select_chunks(keys.chats.iter().copied()) {

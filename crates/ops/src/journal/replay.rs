@@ -8,7 +8,7 @@ use model::command::{self, Command, DeadLetterReason, DecodeError, Queue};
 use model::error::{Error, Result};
 use model::journal::{ApplicationRow, Entry, EntryKind};
 use model::rows::Precondition;
-use model::{Millis, Scope, State, Uid, clock};
+use model::{Erasure, Millis, Scope, State, Token, Uid, clock};
 use ports::retry::retry;
 use ports::{JournalPorts, WorkerPorts};
 use std::collections::BTreeMap;
@@ -74,6 +74,8 @@ impl<'a> Replay<'a> {
                     preconditions.extend(checked.iter().filter(is_kept).copied());
                 }
                 EntryKind::Application(row) => self.restore_application(*offset, row).await?,
+                // A restore does not undo an erasure either.
+                EntryKind::Erasure(erasure) => self.restore_erasure(erasure).await?,
                 // These are never omitted: the numbers were given.
                 EntryKind::Reservation(ends) => {
                     for (scope, end) in ends {
@@ -141,12 +143,24 @@ impl<'a> Replay<'a> {
         retry(|| self.journal.commits.restore_application(commit, row)).await?;
         self.commits.push(commit);
         // A cached record of an unchanged application is right, and invalidating it is not free.
-        if row.updated_at != row.created_at
-            && let Err(error) = self.journal.application_records.invalidate(row.token).await
-        {
-            tracing::warn!(%error, "an application was restored, but its cache entry stays for up to a minute");
+        if row.updated_at != row.created_at {
+            self.invalidate(row.token).await;
         }
         Ok(())
+    }
+
+    async fn restore_erasure(&mut self, erasure: &Erasure) -> Result<()> {
+        let commit = clock::new_uid();
+        retry(|| self.journal.commits.restore_erasure(commit, erasure)).await?;
+        self.commits.push(commit);
+        self.invalidate(erasure.token).await;
+        Ok(())
+    }
+
+    async fn invalidate(&mut self, token: Token) {
+        if let Err(error) = self.journal.application_records.invalidate(token).await {
+            tracing::warn!(%error, "an application was restored, but its cache entry stays for up to a minute");
+        }
     }
 
     async fn store(&mut self, commands: &[Command], encoded: &[&[u8]]) -> Result<()> {

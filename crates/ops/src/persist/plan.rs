@@ -32,6 +32,15 @@ fn keys_of(commands: &[Command], are_new: bool) -> Keys {
     let mut keys = Keys::default();
     for command in commands {
         keys.apps.extend(command.app());
+        for user in command
+            .app()
+            .into_iter()
+            .flat_map(|app| command.users().into_iter().map(move |user| (app, user)))
+        {
+            let oldest = keys.users.entry(user).or_insert(command.accepted_at());
+            *oldest = command.accepted_at().min(*oldest);
+        }
+
         let condition = command.condition();
         keys.preconditions
             .extend(condition.map(|(chat, rev, _)| (chat, rev)));
@@ -175,6 +184,33 @@ impl<'a> WorkingCopy<'a> {
         of_row.or(self.before.parents.get(&key.chat)) >= Some(&key.number.get())
     }
 
+    fn is_erased(&self, app: AppId, user: &User, accepted_at: Millis) -> bool {
+        let erased = &self.before.erased;
+        !erased.is_empty() && erased.get(&(app, user.clone())) >= Some(&accepted_at)
+    }
+
+    /// The message of an author who was erased since is stored as deleted.
+    fn new_message(&self, key: MessageKey, create: &CreateMessage) -> MessageRow {
+        let mut row = MessageRow {
+            uid: Some(create.uid),
+            fingerprint: create.fingerprint,
+            content: Some(create.content.clone()),
+            metadata: create.metadata.clone(),
+            fixed: create.fixed.clone(),
+            created_at: create.created_at,
+            stored_at: self.now,
+            ..MessageRow::stub(key, create.accepted_at)
+        };
+        if create
+            .fixed
+            .user()
+            .is_some_and(|user| self.is_erased(key.chat.app, &user, create.accepted_at))
+        {
+            mark_deleted(&mut row);
+        }
+        row
+    }
+
     /// Whether the condition of an edit or delete holds. It is checked only once: when the command
     /// is delivered again, the state of the object is another one, perhaps because of this command.
     fn precondition_holds(&mut self, command: &Command) -> bool {
@@ -241,7 +277,9 @@ impl<'a> WorkingCopy<'a> {
             row.external_key = create.external_key.clone().filter(is_free);
             for (user, role) in &create.members {
                 let member = (create.key, user.clone());
-                if !self.before.members.contains(&member) {
+                if !self.before.members.contains(&member)
+                    && !self.is_erased(create.key.app, user, create.accepted_at)
+                {
                     self.new_members.insert(member, *role);
                 }
             }
@@ -357,11 +395,11 @@ impl<'a> WorkingCopy<'a> {
             // The number was published as a gap, so no row may ever be stored under it.
             let stored_key = create.key.chat.message(*number);
             self.by_uid.insert(uid, stored_key);
-            self.put_message(new_message(stored_key, create, self.now));
+            self.put_message(self.new_message(stored_key, create));
             self.add_alias(create, stored_key);
             return CommandOutcome::New;
         }
-        let mut row = new_message(create.key, create, self.now);
+        let mut row = self.new_message(create.key, create);
         if let Some(stub) = &stub {
             merge(&mut row, stub);
         }
@@ -448,6 +486,9 @@ impl<'a> WorkingCopy<'a> {
     }
 
     fn set_reaction(&mut self, set: &SetReaction) -> CommandOutcome {
+        if self.is_erased(set.key.chat.app, &set.reaction.user, set.accepted_at) {
+            return CommandOutcome::Unchanged;
+        }
         self.ensure_chat(set.key.chat, set.accepted_at);
         let message = self.resolve(set.key);
         match self.message(message) {
@@ -543,6 +584,7 @@ fn set_field<T: Clone>(
 
 fn mark_deleted(row: &mut MessageRow) {
     row.state = State::Deleted;
+    row.fingerprint = None;
     row.content = None;
     row.metadata = None;
     row.fixed = row.fixed.without_texts();
@@ -595,18 +637,5 @@ fn merge(target: &mut MessageRow, stub: &MessageRow) {
     }
     if stub.state == State::Deleted {
         mark_deleted(target);
-    }
-}
-
-fn new_message(key: MessageKey, create: &CreateMessage, now: Millis) -> MessageRow {
-    MessageRow {
-        uid: Some(create.uid),
-        fingerprint: create.fingerprint,
-        content: Some(create.content.clone()),
-        metadata: create.metadata.clone(),
-        fixed: create.fixed.clone(),
-        created_at: create.created_at,
-        stored_at: now,
-        ..MessageRow::stub(key, create.accepted_at)
     }
 }

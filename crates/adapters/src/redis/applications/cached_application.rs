@@ -16,6 +16,7 @@ struct CachedApplication {
     keys: Vec<CachedKey>,
     quota: Quota,
     rate_limit: Rates,
+    erased_at: Millis,
     used: Usage,
 }
 
@@ -38,6 +39,7 @@ pub(super) fn encode(tenant: &ApplicationRecord) -> Result<String> {
         keys,
         quota,
         rate_limit,
+        erased_at,
         used,
     } = tenant;
     let keys = keys.iter().map(|key| CachedKey {
@@ -54,6 +56,7 @@ pub(super) fn encode(tenant: &ApplicationRecord) -> Result<String> {
         keys: keys.collect(),
         quota: *quota,
         rate_limit: *rate_limit,
+        erased_at: *erased_at,
         used: *used,
     };
     serde_json::to_string(&application).map_err(Error::internal)
@@ -78,6 +81,7 @@ pub(super) fn decode(text: &str, token: Token) -> Option<ApplicationRecord> {
         keys: keys.collect::<Option<_>>()?,
         quota: application.quota,
         rate_limit: application.rate_limit,
+        erased_at: application.erased_at,
         used: application.used,
     })
 }
