@@ -108,7 +108,7 @@ lint: ## clippy with warnings denied, also of what a build without a cluster lin
 # The output of cargo goes to a variable first, so that a failure of cargo is not mistaken for an empty tree.
 no-drivers: ## the rules and chat-operator link no driver, chat-standalone none of the cluster's and no traces
 	@tree=$$(cargo tree --locked -p standalone -e normal --prefix none); \
-	! grep -E '^(lapin|redis|elasticsearch|sqlx-mysql|opentelemetry.*) ' <<< "$$tree" || { echo "chat-standalone must not link these"; exit 1; }
+	! grep -E '^(lapin|redis|elasticsearch|object_store|sqlx-mysql|opentelemetry.*) ' <<< "$$tree" || { echo "chat-standalone must not link these"; exit 1; }
 	@for package in ops operator; do \
 		tree=$$(cargo tree --locked -p $$package -e normal --prefix none); \
 		! grep -E '^(sqlx|sqlx-.*|tantivy|lapin|redis|elasticsearch|opentelemetry.*) ' <<< "$$tree" || { echo "$$package must not link these"; exit 1; }; \

@@ -103,6 +103,11 @@ export class Store {
       case "chat.edited":
         if (chat && chat.rev <= data.rev) Object.assign(chat, data);
         return !chat;
+      case "chat.truncated":
+        for (const message of this.messages.get(data.chat_number)?.values() ?? []) {
+          if (message.number <= data.through) message.deleted = true;
+        }
+        return true;
       case "chat.deleted":
         this.chats.delete(data.number);
         return false;

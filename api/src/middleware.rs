@@ -156,19 +156,16 @@ async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
             }
         }
     };
-    // Boxed, because it is large, and few requests get here.
-    match Box::pin(timeout_at(context.started + REQUEST_TIMEOUT, checking)).await {
-        Ok(refusal) => refusal,
-        Err(_) if context.method.is_safe() => HttpProblem::new(
-            ProblemType::Timeout,
-            "the server has not finished within 15 seconds; try again later",
-        ),
-        Err(_) => HttpProblem::new(
-            ProblemType::OutcomeUnknown,
-            "the server has not finished within 15 seconds; check whether the request was carried out",
-        )
-        .retry_after_s(1),
-    }
+    let timeout = || context.record(|record| record.timeout).unwrap_or(REQUEST_TIMEOUT);
+ // Boxed, because it is large, and few requests get here.
+ let mut checking = Box::pin(checking);
+ // An extractor may raise the timeout meanwhile.
+ while context.started.elapsed() < timeout() {
+   if let Ok(refusal) = timeout_at(context.started + timeout(), &mut checking).await { return refusal; }
+ }
+ let late = format!("the server has not finished within {} seconds", timeout().as_secs());
+ if context.method.is_safe() { return HttpProblem::new(ProblemType::Timeout, format!("{late}; try again later")); }
+ HttpProblem::new(ProblemType::OutcomeUnknown, format!("{late}; check whether the request was carried out")).retry_after_s(1)
 }
 
 /// `serve` has a higher limit, beyond which the response has no body.

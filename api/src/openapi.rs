@@ -34,6 +34,7 @@ const METHODS: [&str; 5] = ["get", "put", "post", "delete", "patch"];
         (name = "keys", description = "Credentials for one application."),
         (name = "chats", description = "Chats of an application."),
         (name = "messages", description = "Messages of a chat."),
+        (name = "files", description = "Files that are sent with messages."),
         (name = "search", description = "Full-text search in messages."),
         (name = "users", description = "Users of an application, who access their chats with tokens."),
         (name = "events", description = "Changes of chats, messages, members and reactions, as they happen."),

@@ -14,6 +14,7 @@ pub(crate) mod media_type;
 pub(crate) mod path;
 pub(crate) mod prefer;
 pub(crate) mod query;
+pub(crate) mod upload;
 
 use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;

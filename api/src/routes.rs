@@ -9,6 +9,8 @@ macro_rules! routes {
     };
 }
 
+mod downloads;
+mod files;
 mod administration;
 mod applications;
 mod chats;
@@ -74,7 +76,7 @@ pub(crate) fn all() -> Vec<Route> {
         applications::routes(),
         chats::routes(),
         messages::routes(),
-        reactions::routes(),
+        reactions::routes(),files::routes(), downloads::routes(),
         search::routes(),
         members::routes(),
         profiles::routes(),

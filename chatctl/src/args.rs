@@ -119,7 +119,7 @@ pub(crate) enum Command {
     Token(TokenArguments),
     /// Send a message.
     #[command(
-        after_help = "Examples:\n  chatctl send --chat 1 'hello'\n  git log -1 | chatctl send --chat 1 --author ci -"
+        after_help = "Examples:\n  chatctl send --chat 1 'hello'\n  chatctl send --chat 1 --file photo.jpg\n  git log -1 | chatctl send --chat 1 --author ci -"
     )]
     Send(SendArguments),
     /// List messages in the order of their numbers.
@@ -152,7 +152,7 @@ pub(crate) enum Command {
     Import(ImportArguments),
     /// Export chats as JSON Lines, which import can read.
     #[command(
-        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r '.content // empty'\n\nIt has the chats with their messages, reactions and members, and the profiles. It does not say which texts the backend has edited: after an import, their authors can edit them again. It waits for accepted messages that are not stored yet, so that no message is missing."
+        after_help = "Examples:\n  chatctl export backup.jsonl\n  chatctl export --chat 3 - | jq -r '.content // empty'\n\nIt has the chats with their messages, files, reactions and members, and the profiles. It does not say which texts the backend has edited: after an import, their authors can edit them again. It waits for accepted messages that are not stored yet, so that no message is missing."
     )]
     Export(ExportArguments),
 }
@@ -175,6 +175,10 @@ Reactions and members follow the messages that they name; a profile has no chat:
   {\"chat\":{\"number\":7},\"member\":{\"user\":\"ada\",\"role\":\"reader\",\"read_through\":12,\"muted\":true}}
   {\"profile\":{\"user\":\"ada\",\"name\":\"Ada\",\"image\":\"https://..\",\"metadata\":{}}}
 
+A message can have files. Each is read from the folder of --files, in which it is named by its id:
+
+  \"files\":[{\"id\":\"17\",\"name\":\"invoice.pdf\"}]
+
 Some lines are changed so that they can be imported; these are counted, and listed at the end:
 - A text of more than 10,000 characters continues in the messages after it.
 - A deleted message takes the place of one without text and metadata, and of one that has replies
@@ -183,8 +187,8 @@ Some lines are changed so that they can be imported; these are counted, and list
 
 The lines of a chat are imported in order, many chats in parallel. Each request has an idempotency
 key derived from the import's id, the chat, the line's number (or its position) and its content:
-if you rerun an interrupted import, nothing is added twice. Members, profiles and reactions are set
-again, which undoes later changes of them. Refused lines are reported with their number and reason,
+if you rerun an interrupted import, nothing is added twice. Members, profiles and reactions are set again, which undoes later changes of them. Files are uploaded again; the
+server removes these copies after a day. Refused lines are reported with their number and reason,
 and the import continues; the exit code is then 1.
 
 Memory use is limited: about 64 MiB of lines, 600 bytes plus the name per chat, and 50 bytes per run
@@ -229,7 +233,7 @@ pub(crate) enum AppCommand {
         /// The number of messages [default: no limit]
         #[arg(long, value_name = "N")]
         messages: Option<u64>,
-        /// The size of all texts, names and metadata [default: no limit]
+        /// The size of all texts, names, metadata and files [default: no limit]
         #[arg(long, value_name = "N")]
         bytes: Option<u64>,
     },
@@ -391,7 +395,8 @@ pub(crate) enum UserCommand {
         #[arg(long)]
         all: bool,
     },
-    /// Write all that is stored about a user as JSON Lines: profile, chats, messages and reactions.
+    /// Write all that is stored about a user as JSON Lines: profile, chats, messages with
+    /// their files, and reactions.
     #[command(after_help = "Example:\n  chatctl user export ada ada.jsonl")]
     Export {
         user: String,
@@ -457,8 +462,11 @@ pub(crate) struct SendArguments {
     #[command(flatten)]
     pub(crate) chat: ChatArgument,
     /// The text; `-` reads it from standard input.
-    #[arg(required_unless_present = "metadata")]
+    #[arg(required_unless_present_any = ["metadata", "files"])]
     pub(crate) content: Option<String>,
+    /// Send this file with it; can be repeated.
+    #[arg(long = "file", value_name = "FILE")]
+    pub(crate) files: Vec<PathBuf>,
     #[arg(long)]
     pub(crate) author: Option<String>,
     /// A JSON object, like '{"lang":"en"}'.
@@ -581,6 +589,9 @@ pub(crate) struct TailArguments {
 pub(crate) struct ImportArguments {
     /// The file or folder to read; `-` is standard input.
     pub(crate) file: String,
+    /// The folder with the files that the lines name [default: FILE.files]
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) files: Option<PathBuf>,
     /// Id of this import: rerunning it with the same id adds nothing twice. Give files that begin
     /// with the same line different ids, otherwise lines of one can count as already imported from
     /// the other [default: derived from the content, usually the first line]
@@ -596,6 +607,10 @@ pub(crate) struct ExportTarget {
     /// The file to write; `-` is standard output.
     #[arg(default_value = "-")]
     pub(crate) file: String,
+    /// The folder for the files of messages [default: FILE.files; for standard output, they are left
+    /// out]
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) files: Option<PathBuf>,
 }
 
 #[derive(Args, Debug)]

@@ -7,6 +7,7 @@
 mod calls;
 mod retry;
 
+use bytes::{Bytes};
 use crate::error::{Error, Refusal, Result};
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue, RETRY_AFTER};
 use reqwest::{Method, StatusCode, Url, redirect};
@@ -17,6 +18,8 @@ use tokio::time::{Instant, sleep};
 use wire::{Json, Problem, ProblemType};
 
 pub(crate) use calls::{ApplicationClient, MaybeStored, Query};
+
+const FILE_TIMEOUT: Duration = Duration::from_secs(11 * 60);
 
 /// A client for one server and one key. It keeps connections open and reuses them.
 pub(crate) struct Client {
@@ -33,6 +36,8 @@ pub(crate) struct Request {
     pub(crate) path: Vec<String>,
     pub(crate) query: Vec<(&'static str, String)>,
     pub(crate) body: Option<Json>,
+ /// The body of an upload.
+ pub(crate) file: Option<Bytes>,
     pub(crate) idempotency_key: Option<String>,
     /// Asks the server to wait until the object is stored, for at most this many seconds.
     pub(crate) wait_seconds: Option<u8>,
@@ -142,9 +147,33 @@ impl Client {
         if let Some(body) = &request.body {
             builder = builder.json(body);
         }
-        let response = builder.send().await?;
+        if let Some(file) = &request.file { builder = builder.body(file.clone()).timeout(FILE_TIMEOUT); }
+ let response = builder.send().await?;
         let (status, headers) = (response.status(), response.headers().clone());
         Ok((status, headers, response.bytes().await?.to_vec()))
+    }
+
+    /// The bytes of a file. `None` if it was removed.
+    pub(crate) async fn download(&self, file: &wire::File) -> Result<Option<Bytes>> {
+        let url = format!("{}{}", self.base, file.url.trim_start_matches("/api/v1"));
+        let (mut retries, start) = (Retries::new(self.retry_for), Instant::now());
+        loop {
+            let got = async {
+                let response = self.http.get(&url).timeout(FILE_TIMEOUT).send().await?;
+                Ok((response.status(), response.bytes().await?))
+            };
+            let (reason, error) = match got.await {
+                Ok((StatusCode::OK, bytes)) => return Ok(Some(bytes)),
+                Ok((StatusCode::NOT_FOUND, _)) => return Ok(None),
+                Ok((status, body)) => {
+                    let error = self.error_from_response(status, &body);
+                    (retry_reason(status, &error), error)
+                }
+                Err(error) => (Some(RetryReason::NoResponse), self.unreachable(&error)),
+            };
+            let delay = reason.and_then(|reason| retries.next_delay(start.elapsed(), reason, None));
+            sleep(delay.ok_or(error)?).await;
+        }
     }
 
     fn decode<T: DeserializeOwned>(&self, status: StatusCode, body: &[u8]) -> Result<T> {
@@ -180,7 +209,8 @@ impl Request {
     fn is_idempotent(&self) -> bool {
         let has_idempotent_method =
             [Method::GET, Method::PUT, Method::DELETE].contains(&self.method);
-        has_idempotent_method || self.idempotency_key.is_some()
+        // The server removes a file that was uploaded in vain.
+ has_idempotent_method || self.idempotency_key.is_some() || self.file.is_some()
     }
 }
 

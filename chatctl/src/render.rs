@@ -300,7 +300,11 @@ pub(crate) fn message(painter: &Painter, message: &Message) -> String {
     if let Some(metadata) = &message.metadata {
         push_indented(&mut text, &painter.faint(&json(metadata)));
     }
-    if !message.reactions.is_empty() {
+    for file in &message.files {
+   let details = escape_line(&format!("{}, {}, {}", file.media_type, count(file.size, "byte"), file.url));
+   push_indented(&mut text, &format!("file {}  {}", escape_line(&file.name), painter.faint(&details)));
+ }
+if !message.reactions.is_empty() {
         let counts = message
             .reactions
             .iter()

@@ -89,6 +89,7 @@ CREATE TABLE IF NOT EXISTS messages (
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata_rev BIGINT NOT NULL,
     reply_to BIGINT,
+    files TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     state SMALLINT NOT NULL,
     rev BIGINT NOT NULL,
     created_at BIGINT NOT NULL,
@@ -177,7 +178,7 @@ CREATE TABLE IF NOT EXISTS truncations (
 ) ENGINE = InnoDB;
 
 -- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
--- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
+-- chat, 1: its files, reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
 -- kind 3 removes nothing: it makes the chats from chat_number on due in truncations.
 CREATE TABLE IF NOT EXISTS cleanups (
     app_id BIGINT NOT NULL,
@@ -191,7 +192,7 @@ CREATE TABLE IF NOT EXISTS cleanups (
 
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
--- in kind 0 also that of profiles, and in kind 1 that of the members and reactions of the chat.
+-- in kind 0 also that of profiles, and in kind 1 that of the members, reactions and files of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE IF NOT EXISTS counts (
@@ -236,6 +237,26 @@ CREATE TABLE IF NOT EXISTS profiles (
     image TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     metadata MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
     PRIMARY KEY (app_id, user)
+) ENGINE = InnoDB;
+
+-- The bytes are in the store for files. state 0: being uploaded, 1: unused, 2: bound to a message that is queued, 3: attached, 4: removed,
+-- until its bytes are deleted. description: JSON, as in messages.files. With state 0 and 4 it is NULL, and size is 0.
+CREATE TABLE IF NOT EXISTS files (
+    app_id BIGINT NOT NULL,
+    id BINARY(16) NOT NULL,
+    chat_number BIGINT NOT NULL,
+    uploader VARCHAR(200) CHARACTER SET utf8mb4 COLLATE /*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */,
+    message_uid BINARY(16),
+    description TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
+    size BIGINT NOT NULL,
+    state SMALLINT NOT NULL,
+    changed_at BIGINT NOT NULL,
+    PRIMARY KEY (app_id, id),
+    KEY files_by_id (id),
+    KEY files_by_chat (app_id, chat_number, state),
+    KEY files_by_uploader (app_id, uploader),
+    KEY files_by_message (app_id, message_uid),
+    KEY files_by_time (state, changed_at)
 ) ENGINE = InnoDB;
 
 -- What a user has sent up to erased_at is removed. Once that is done, only a keyed hash of the name stays, for 30 days.

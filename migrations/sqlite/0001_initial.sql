@@ -84,6 +84,7 @@ CREATE TABLE messages (
     metadata TEXT,
     metadata_rev INTEGER NOT NULL,
     reply_to INTEGER,
+    files TEXT,
     state INTEGER NOT NULL,
     rev INTEGER NOT NULL,
     created_at INTEGER NOT NULL,
@@ -172,7 +173,7 @@ CREATE TABLE truncations (
 CREATE INDEX truncations_by_time ON truncations (due_at);
 
 -- Rows that belong to something deleted, and are removed page by page from due_at on. kind 0: the members of a
--- chat, 1: its reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
+-- chat, 1: its files, reactions, replies and message_counts, 2: the reactions of one message. Only kind 2 has a message_number above 0.
 -- kind 3 removes nothing: it makes the chats from chat_number on due in truncations.
 CREATE TABLE cleanups (
     app_id INTEGER NOT NULL,
@@ -186,7 +187,7 @@ CREATE INDEX cleanups_by_time ON cleanups (due_at);
 
 -- kind: 0 chats of an application (chat_number 0), 1 messages of a chat. The count at any moment is the
 -- row here plus the open rows of count_ledger. n: live rows, bytes: the size of their texts and metadata,
--- in kind 0 also that of profiles, and in kind 1 that of the members and reactions of the chat.
+-- in kind 0 also that of profiles, and in kind 1 that of the members, reactions and files of the chat.
 -- kind 2 is the total of an application (chat_number 0): the sum of n of kind 1, and of bytes of both. It has
 -- no rows in count_ledger. kind 3 is the number of members of a chat. It has none either.
 CREATE TABLE counts (
@@ -232,6 +233,26 @@ CREATE TABLE profiles (
     metadata TEXT,
     PRIMARY KEY (app_id, user)
 ) STRICT, WITHOUT ROWID;
+
+-- The bytes are in the store for files. state 0: being uploaded, 1: unused, 2: bound to a message that is queued, 3: attached, 4: removed,
+-- until its bytes are deleted. description: JSON, as in messages.files. With state 0 and 4 it is NULL, and size is 0.
+CREATE TABLE files (
+    app_id INTEGER NOT NULL,
+    id BLOB NOT NULL,
+    chat_number INTEGER NOT NULL,
+    uploader TEXT,
+    message_uid BLOB,
+    description TEXT,
+    size INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    changed_at INTEGER NOT NULL,
+    PRIMARY KEY (app_id, id)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX files_by_id ON files (id);
+CREATE INDEX files_by_chat ON files (app_id, chat_number, state);
+CREATE INDEX files_by_uploader ON files (app_id, uploader);
+CREATE INDEX files_by_message ON files (app_id, message_uid);
+CREATE INDEX files_by_time ON files (state, changed_at);
 
 -- What a user has sent up to erased_at is removed. Once that is done, only a keyed hash of the name stays, for 30 days.
 CREATE TABLE erasures (

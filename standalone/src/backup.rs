@@ -1,10 +1,16 @@
-//! `chat-standalone backup FILE`: copies the database to a file that can be restored.
+//! `chat-standalone backup FILE`: copies the database to a file that can be restored, and its
+//! files to `FILE.files`.
 //!
 //! The index is not copied: it is rebuilt from the database.
 
-use adapters::database_file;
+use std::time::{Duration, Instant};
+use ops::files::{upkeep};
+use adapters::directory::{FileDirectory};
+use adapters::{sql, database_file};
 use anyhow::{Context, Result, bail};
 use std::path::Path;
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns the text to print. Takes no lock, because the chat may be running.
 pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
@@ -19,10 +25,30 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
     adapters::backup(&data_dir, file)
         .await
         .with_context(|| format!("cannot copy {from} to {to}"))?;
-    Ok(format!(
-        "Copied {from} to {to}.\n\
-         To restore it, save it as chat.db in an empty directory, and start chat-standalone with\n\
+    let (files, copies) = (FileDirectory::path_beside(&database), FileDirectory::path_beside(file));
+    let needed = sql::files_of(file).await?;
+    let mut text = format!("Copied {from} to {to}.\n");
+    if !needed.is_empty() {
+        let (source, target) = (FileDirectory::new(files), FileDirectory::new(copies.clone()));
+        let mut logged = Instant::now();
+        let mut progress = |done| if logged.elapsed() >= PROGRESS_INTERVAL {
+            logged = Instant::now();
+            let _ = process::print(&format!("{done} of {} files\n", needed.len()));
+        };
+        let missing = match upkeep::copy(&needed, &source, &target, &mut progress).await {
+            Ok(missing) => missing,
+            Err(error) => {
+                // Otherwise it would look like a whole backup.
+                let _ = std::fs::remove_file(file);
+                bail!("cannot copy the files to {}: {error}", copies.display());
+            }
+        };
+        text += &format!("Copied {} files to {}; restore that directory as files beside chat.db.\n", needed.len() - missing, copies.display());
+        if missing > 0 {
+            text += &format!("{missing} files were deleted during the backup; it has their messages without them.\n");
+        }
+    }
+    Ok(text + "To restore it, save it as chat.db in an empty directory, and start chat-standalone with\n\
          --data-dir set to that directory. The index is rebuilt while the chat serves requests. New\n\
-         numbers start far above those in the copy, so that no number is used twice.\n"
-    ))
+         numbers start far above those in the copy, so that no number is used twice.\n")
 }

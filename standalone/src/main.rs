@@ -33,7 +33,7 @@ struct Arguments {
 enum Command {
     /// Start the chat (the default).
     Run,
-    /// Copy the database to FILE, even while the chat runs.
+    /// Copy the database to FILE and uploaded files to FILE.files, even while the chat runs.
     Backup {
         #[arg(value_name = "FILE")]
         file: PathBuf,

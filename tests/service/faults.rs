@@ -101,7 +101,7 @@ async fn start_failing_system(settings: ApiSettings) -> FailingSystem {
     let fault = Arc::new(Mutex::new(Fault::None));
     let port = Arc::new(store.clone());
     let numbers = Arc::new(MemoryNumbers::new(port.clone(), 10));
-    let ports = Ports {
+    let ports = Ports {files: Default::default(),
         store: port,
         application_records: Arc::new(FailingRecords {
             store: store.clone(),
@@ -156,7 +156,7 @@ impl FailingSystem {
     }
 
     async fn store_chat(&self, uid: Uid) {
-        let create = CreateChat {
+        let create = CreateChat {retention_days: None,
             key: self.chat,
             uid,
             fingerprint: None,
@@ -351,7 +351,7 @@ async fn a_create_that_times_out_reports_whether_it_may_be_stored() {
             ..system.ports.clone()
         });
         let tenant = ops.authenticate(&system.token, Credential::Open).await;
-        let new = NewMessage {
+        let new = NewMessage {files: Default::default(),sender: None,
             content: Content::parse("x").unwrap(),
             metadata: None,
             fixed: FixedFields::default(),

@@ -25,7 +25,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const PATH_PREFIX: &str = "/team/chat";
 
 pub(crate) fn without_keys() -> ApiSettings {
-    ApiSettings {
+    ApiSettings {uploads: model::UploadLimits { max_bytes: 25 << 20, media_types: Vec::new() },
         auth: Auth::None,
         signing_keys: SigningKeys::new(vec!["a-signing-key".into()]),
         rates: Rates::OFF,

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use wire::ProblemType;
 
 /// The problem types in the order in which they are listed, and whether every route has them.
-const PROBLEM_TYPES: [(ProblemType, bool); 23] = [
+const PROBLEM_TYPES: [(ProblemType, bool); 24] = [
     (ProblemType::InvalidRequest, true),
     (ProblemType::Unauthenticated, true),
     (ProblemType::Forbidden, true),
@@ -24,7 +24,7 @@ const PROBLEM_TYPES: [(ProblemType, bool); 23] = [
     (ProblemType::InFlight, false),
     (ProblemType::IdempotencyMismatch, false),
     (ProblemType::QuotaExceeded, false),
-    (ProblemType::PreconditionFailed, false),
+    (ProblemType::PreconditionFailed, false),(ProblemType::RangeNotSatisfiable, false),
     (ProblemType::NotYetStored, false),
     (ProblemType::Unroutable, false),
     (ProblemType::OutcomeUnknown, false),
@@ -75,7 +75,7 @@ fn complete(operation: &mut Value, route: &RouteDescription) {
     operation["parameters"] = parameters.into();
     operation["security"] = security(credentials);
     if let Some(body) = &route.body {
-        let content = json!({ "application/json": { "schema": reference("schemas", body.name) } });
+        let content = json!({ body.media_type: { "schema": reference("schemas", body.name) } });
         operation["requestBody"]["content"] = content;
         if body.is_required {
             operation["requestBody"]["required"] = true.into();
@@ -97,7 +97,7 @@ fn security(credentials: Credentials) -> Value {
         (Credentials::ApplicationKey, "application_key"),
         (Credentials::AdminKey, "admin_key"),
     ];
-    let accepted = schemes.into_iter().filter(|(kind, _)| *kind <= credentials);
+    let accepted = schemes.into_iter().filter(|(kind, _)| *kind <= credentials && credentials != Credentials::SignedUrl);
     let requirements = accepted.map(|(_, scheme)| json!({ scheme: [] }));
     requirements.chain([json!({})]).collect()
 }

@@ -64,7 +64,7 @@ impl<T: RequestBody> Describe for ParsedBody<T> {
     fn describe(route: &mut RouteDescription) {
         let schema = serde_json::from_value(fields::schema::<T>());
         route.body = (T::NAME != <()>::NAME).then(|| BodyDescription {
-            name: T::NAME,
+            name: T::NAME,media_type: "application/json",
             schema: schema.expect("`fields` generates a valid schema"),
             is_required: !T::CAN_BE_EMPTY,
         });
@@ -122,7 +122,7 @@ async fn read_body(mut body: Body, memory: &mut Permit) -> Result<Vec<u8>, HttpP
     Ok(received)
 }
 
-async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpProblem> {
+pub(super) async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpProblem> {
     while let Some(frame) = body.frame().await {
         let frame = frame
             .map_err(|_| HttpProblem::new(ProblemType::MalformedBody, "the body is incomplete"))?;
@@ -405,7 +405,7 @@ mod tests {
 
     #[test]
     fn null_is_a_change_and_an_absent_field_is_not() {
-        let expected = ChatEdit {
+        let expected = ChatEdit {retention_days: None,
             name: Some(None),
             metadata: None,
         };

@@ -5,7 +5,7 @@ use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http::request::Parts;
-use model::{Emoji, InvalidValue, Name, Number, User};
+use model::{Uid, Emoji, InvalidValue, Name, Number, User};
 use serde_json::json;
 use wire::{FieldError, ProblemType};
 
@@ -14,6 +14,7 @@ pub(super) const CHAT: &str = "chat_number";
 const MESSAGE: &str = "message_number";
 const EMOJI: &str = "emoji";
 const KEY: &str = "key_id";
+const FILE: &str = "file_id";
 const USER: &str = "user";
 const WEBHOOK: &str = "webhook_id";
 
@@ -117,6 +118,24 @@ impl Describe for PathEmoji {
             "One emoji of Unicode, with or without U+FE0F.",
             schema,
         );
+    }
+}
+
+/// The id of the file in the path.
+pub(crate) struct FileId(pub(crate) Uid);
+
+impl<S: Sync> FromRequestParts<S> for FileId {
+    type Rejection = HttpProblem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
+        Uid::parse(&path_parameter(parts, FILE).await?).map(Self).ok_or_else(HttpProblem::not_found)
+    }
+}
+
+impl Describe for FileId {
+    fn describe(route: &mut RouteDescription) {
+        route.add_path_parameter(FILE, "The file.", String::schema());
+        route.add_problems(&[ProblemType::NotFound]);
     }
 }
 

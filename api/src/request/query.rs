@@ -170,6 +170,13 @@ impl QueryString {
         self.add_error(name, invalid);
     }
 
+    /// Does nothing if the parameter has an error already.
+    pub(crate) fn refuse(&mut self, name: &str, invalid: InvalidValue) {
+        if self.errors.iter().all(|error| error.field != name) {
+            self.add_error(name, invalid);
+        }
+    }
+
     pub(crate) fn add_error(&mut self, name: &str, invalid: InvalidValue) {
         self.errors.push(FieldError::new(name, invalid));
     }

@@ -67,7 +67,7 @@ impl RequestBody for Quota {
             chats: fields.optional("chats"),
             messages: fields.required::<Option<u64>>("messages").flatten(),
             bytes: fields
-                .about("The size of all texts, names and metadata in UTF-8.")
+                .about("The size of all texts, names and metadata in UTF-8, and of all files.")
                 .required::<Option<u64>>("bytes")
                 .flatten(),
         }

@@ -1,5 +1,6 @@
 //! Messages of a chat.
 
+use serde_json::value::{RawValue};
 use super::Route;
 use super::search;
 use crate::error::HttpProblem;
@@ -7,7 +8,7 @@ use crate::paths::BASE_PATH;
 use crate::request::auth::{ChatRequest, TenantRequest, UnauthenticatedRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::EntityTag;
-use crate::request::fields::{Fields, RequestBody};
+use crate::request::fields::{array, Field, Fields, RequestBody};
 use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
 use crate::request::path::{ChatNumber, MessageNumbers};
 use crate::request::prefer::WaitPreference;
@@ -17,7 +18,7 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use model::{Content, Emoji, FixedFields, InvalidValue, Number, TenantId};
+use model::{Files, Uid, Content, Emoji, FixedFields, InvalidValue, Number, TenantId};
 use ops::{Action, MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
 use serde_json::{Value, json};
@@ -35,7 +36,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 impl RequestBody for NewMessage {
     const NAME: &'static str = "MessageBody";
-    const ABOUT: &'static str = "A message needs text or metadata.";
+    const ABOUT: &'static str = "A message needs text, metadata or files.";
     const WRAPPERS: &'static [&'static str] = &["message"];
     const CAN_BE_FORM: bool = true;
 
@@ -51,17 +52,41 @@ impl RequestBody for NewMessage {
                 author,
                 reply_to: fields
                     .about("The number of a message of this chat; the message need not exist.")
-                    .optional("reply_to"),
-            },
+                    .optional("reply_to"), files: None }, files: fields.optional("files").map(|FileIds(ids)| ids).unwrap_or_default(), sender: None,
             created_at: fields
                 .about("For imports. At most five minutes in the future, which becomes the current time.")
                 .optional("created_at"),
         };
-        if model::Message::would_be_empty(&message.content, message.metadata.as_ref()) {
-            let fix = "send text that can be seen, or metadata";
+        if message.files.is_empty() && model::Message::would_be_empty(&message.content, message.metadata.as_ref()) {
+            let fix = "send text that can be seen, metadata or files";
             fields.refuse("content", InvalidValue::new("is empty", fix));
         }
         message
+    }
+}
+
+struct FileIds(Vec<Uid>);
+
+impl Field for FileIds {
+    fn from_json(value: &RawValue) -> Result<Self, InvalidValue> {
+        let fix = "send a list of up to 10 different ids from POST ../files";
+        let (items, mut ids) = (array(value, fix)?, Vec::new());
+        if items.len() > Files::MAX {
+            return Err(InvalidValue::new(format!("has {} items", items.len()), fix));
+        }
+        for (place, item) in (1..).zip(items) {
+            match String::from_json(item).ok().and_then(|id| Uid::parse(&id)) {
+                Some(id) if !ids.contains(&id) => ids.push(id),
+                Some(_) => return Err(InvalidValue::new(format!("item {place} repeats an id"), fix)),
+                None => return Err(InvalidValue::new(format!("item {place} is not an id"), fix)),
+            }
+        }
+        Ok(Self(ids))
+    }
+
+    fn schema() -> Value {
+        let about = "The ids of files that the sender has uploaded to this chat. Each can be sent once.";
+        json!({ "type": "array", "maxItems": Files::MAX, "uniqueItems": true, "items": { "type": "string", "format": "uuid" }, "description": about })
     }
 }
 

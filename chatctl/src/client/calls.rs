@@ -1,13 +1,14 @@
 //! One function for each request to the server, named after what it does.
 
+use bytes::{Bytes};
 use super::{Client, Request, Response};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
-use wire::{
+use wire::{File, ProblemType, 
     Accepted, Application, ApplicationList, ApplicationWithKey, Chat, Cursor, Erasure, EventPage,
     Json, Key, List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage,
     NewUserToken, Profile, ProfileEdit, Quota, RateLimit, SearchResult, Unread, UserToken,
@@ -281,6 +282,25 @@ impl ApplicationClient<'_> {
     ) -> Result<T> {
         let path = self.path(&[&["webhooks"], rest].concat());
         self.client.change(method, path, body.map(Json::of)).await
+    }
+
+    pub(crate) async fn upload(&self, chat: u64, name: &str, bytes: Vec<u8>) -> Result<File> {
+        let request = Request {
+            method: Method::POST,
+            path: self.chat_path(chat, &["files"]),
+            query: vec![("name", name.to_owned())],
+            file: Some(bytes.into()),
+            ..Request::default()
+        };
+        Ok(self.client.send(&request).await?.body)
+    }
+
+    /// With a new URL, because an export can take hours. `None` if the file was removed.
+    pub(crate) async fn download(&self, chat: u64, id: &str) -> Result<Option<Bytes>> {
+        match self.client.get(self.chat_path(chat, &["files", id]), vec![]).await {
+            Err(Error::Refused(refusal)) if refusal.is(ProblemType::NotFound) => Ok(None),
+            file => self.client.download(&file?).await,
+        }
     }
 
     pub(crate) async fn create_message(

@@ -6,6 +6,8 @@
 //! name. Reactions follow their message, and members the messages of their chat. A profile is
 //! never the first line, because that line identifies an import.
 
+use crate::import::line::{path_of, FileOfLine};
+use crate::render::{count};
 use super::read_list;
 use super::tail::complete_through;
 use crate::args::{ExportArguments, ExportTarget};
@@ -18,7 +20,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use wire::{
+use wire::{List, 
     Chat, InboxEntry, Json, Member, MemberEdit, Message, NewMessage, ProblemType, Profile,
     Reaction, UserReaction,
 };
@@ -57,7 +59,7 @@ async fn write_to(
     target: &ExportTarget,
     write: impl AsyncFnOnce(&mut Export<'_>) -> Result<()>,
 ) -> Result<()> {
-    let ExportTarget { file } = target;
+    let ExportTarget { file, files } = target;
     let partial = partial_file(file);
     let to_terminal = file == "-" && io::IsTerminal::is_terminal(&io::stdout());
     let out: Box<dyn Write> = match file.as_str() {
@@ -71,13 +73,13 @@ async fn write_to(
     let mut export = Export {
         application,
         out: BufWriter::with_capacity(1 << 16, out),
-        file,
-        bar: progress_bar(to_terminal),
+        file, folder: files.clone().or_else(|| partial.as_ref().map(|_| format!("{file}.files").into())), files_left_out: 0, bar: progress_bar(to_terminal),
         messages: 0,
     };
     let exported = write(&mut export).await;
     let exported = exported.and_then(|()| export.flush());
     export.bar.finish_and_clear();
+ if export.files_left_out > 0 { eprintln!("the bytes of {} are left out; --files FOLDER saves them", count(export.files_left_out, "file")); }
     let Some(partial) = partial else {
         return exported;
     };
@@ -171,8 +173,7 @@ struct MessageOfLine {
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<String>,
     #[serde(flatten)]
-    new: NewMessage,
-}
+    new: NewMessage, #[serde(skip_serializing_if = "Vec::is_empty")] files: Vec<FileOfLine> }
 
 impl<'a> Line<'a> {
     fn without_message(chat: &'a Chat) -> Self {
@@ -207,16 +208,12 @@ impl<'a> Line<'a> {
     }
 
     fn with_message(chat: &'a Chat, message: Message) -> Self {
-        let number = message.number;
-        let mut new = NewMessage::from(message);
+        let number = message.number; let files = Vec::from_iter(message.files.iter().map(|file| FileOfLine { id: file.id.clone(), name: file.name.clone() })); let mut new = NewMessage::from(message);
         let author = new.author.take();
         Self::in_chat(
             chat,
             Some(MessageOfLine {
-                number,
-                author,
-                new,
-            }),
+                number, author, new, files }),
             None,
         )
     }
@@ -226,6 +223,8 @@ struct Export<'a> {
     application: &'a ApplicationClient<'a>,
     out: BufWriter<Box<dyn Write>>,
     file: &'a str,
+ /// For the files of messages.
+ folder: Option<PathBuf>, files_left_out: u64,
     bar: ProgressBar,
     messages: u64,
 }
@@ -280,9 +279,14 @@ impl Export<'_> {
             })
         };
         read_list(application, &["users", user, "chats"], &[], None, write).await?;
-        let write = |message| self.write(&OfUser::Message(message));
-        read_list(application, &["users", user, "messages"], &[], None, write).await?;
-        let write = |reaction| self.write(&OfUser::Reaction(reaction));
+        let mut after = None;
+ loop {
+   let List { data, next } = application.page(&["users", user, "messages"], &[("limit", PAGE.to_string())], after).await?;
+   for message in data { self.save_files(&message).await?; self.write(&OfUser::Message(message))?; }
+   let Some(next) = next else { break };
+   after = Some(next.to_string());
+ }
+let write = |reaction| self.write(&OfUser::Reaction(reaction));
         read_list(application, &["users", user, "reactions"], &[], None, write)
             .await
             .map(drop)
@@ -321,7 +325,7 @@ impl Export<'_> {
                 .take_while(|message| message.number <= complete_through)
             {
                 let with_reactions = Some(message.number).filter(|_| !message.reactions.is_empty());
-                self.write(&Line::with_message(chat, message))?;
+                self.save_files(&message).await?;self.write(&Line::with_message(chat, message))?;
                 if let Some(message) = with_reactions {
                     self.export_reactions(chat, message).await?;
                 }
@@ -351,6 +355,23 @@ impl Export<'_> {
             self.write(&Line::without_message(chat))?;
         }
         self.export_members(chat, with_profiles).await
+    }
+
+    /// Each under its id.
+    async fn save_files(&mut self, message: &Message) -> Result<()> {
+        let Some(folder) = &self.folder else {
+            self.files_left_out += message.files.len() as u64;
+            return Ok(());
+        };
+        for file in &message.files {
+            let (Some(path), Some(bytes)) = (path_of(folder, &file.id), self.application.download(message.chat_number, &file.id).await?) else {
+                self.bar.suspend(|| eprintln!("the file {} was removed during the export", file.id.escape_debug()));
+                continue;
+            };
+            let saved = fs::create_dir_all(folder).and_then(|()| fs::write(&path, bytes));
+            saved.map_err(|error| Error::io(path.display().to_string(), error))?;
+        }
+        Ok(())
     }
 
     async fn export_reactions(&mut self, chat: &Chat, message: u64) -> Result<()> {

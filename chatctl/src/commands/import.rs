@@ -3,6 +3,7 @@
 //! A refused line is reported, and the import continues. If the server is unavailable for longer
 //! than a request is retried, the import ends. Running the same command again continues it.
 
+use std::path::{Path};
 use crate::args::ImportArguments;
 use crate::client::ApplicationClient;
 use crate::error::{Error, Result};
@@ -27,16 +28,12 @@ pub(crate) async fn import(
     arguments: ImportArguments,
 ) -> Result<()> {
     let ImportArguments {
-        file,
-        import_id,
-        parallel,
-    } = arguments;
+        file, files, import_id, parallel } = arguments; let folder = files.unwrap_or_else(|| format!("{file}.files").into());
     let input = Input::open(&file)?;
     // Checked first, so that a wrong token or key causes one error and not one for each line.
     application.show().await?;
     let mut import = Import {
-        application,
-        keys: import_id.map(ImportKeys::new),
+        application, folder: &folder, keys: import_id.map(ImportKeys::new),
         scheduler: Scheduler::new(),
         report: Report::new(input.length, output.is_json()),
         requests: FuturesUnordered::new(),
@@ -73,7 +70,9 @@ pub(crate) async fn import(
 
 struct Import<'a> {
     application: &'a ApplicationClient<'a>,
-    /// Set by the input, unless the import was given an id.
+    /// Has the files of messages.
+ folder: &'a Path,
+/// Set by the input, unless the import was given an id.
     keys: Option<ImportKeys>,
     scheduler: Scheduler,
     report: Report,
@@ -174,9 +173,9 @@ impl Import<'_> {
 
     fn send(&mut self, outgoing: OutgoingMessage) {
         self.lines_in_flight += 1;
-        let (application, keys) = (self.application, self.keys().clone());
+        let (application, folder, keys) = (self.application, self.folder, self.keys().clone());
         let request = async move {
-            let result = write_message(application, &keys, &outgoing).await;
+            let result = write_message(application, &keys, folder, &outgoing).await;
             FinishedRequest::Message(Box::new(outgoing), result)
         };
         self.requests.push(request.boxed());

@@ -16,17 +16,20 @@ pub(crate) async fn send(
     arguments: SendArguments,
 ) -> Result<()> {
     let SendArguments {
-        chat,
-        content,
-        author,
+        chat, content, files, author,
         metadata,
         reply_to,
         created_at,
         idempotency_key,
     } = arguments;
     let content = content.map(text_or_stdin).transpose()?.unwrap_or_default();
-    let new = NewMessage {
-        author,
+    let mut ids = Vec::new();
+ for path in files {
+   let bytes = std::fs::read(&path).map_err(|error| Error::io(format!("--file {}", path.display()), error))?;
+   let name = path.file_name().unwrap_or_default().to_string_lossy();
+   ids.push(application.upload(chat.number, &name, bytes).await?.id);
+ }
+ let new = NewMessage { files: ids, author,
         metadata,
         reply_to,
         created_at,

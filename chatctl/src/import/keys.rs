@@ -97,7 +97,7 @@ mod tests {
     use wire::NewMessage;
 
     fn message(number: Option<u64>, content: &str) -> MessageOfLine {
-        MessageOfLine {
+        MessageOfLine {files: Default::default(),
             number,
             new: NewMessage::text(content),
         }

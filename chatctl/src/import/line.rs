@@ -1,6 +1,8 @@
 //! Parses one line of an import file. Structure and types are checked here, so that an error can
 //! name the field. Limits, such as lengths, are checked by the server.
 
+use std::path::{Path, PathBuf};
+use serde::{Deserialize, Serialize};
 use model::Number;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -43,7 +45,19 @@ pub(crate) enum Addition {
 #[derive(Debug, PartialEq)]
 pub(crate) struct MessageOfLine {
     pub(crate) number: Option<u64>,
-    pub(crate) new: NewMessage,
+    pub(crate) new: NewMessage, pub(crate) files: Vec<FileOfLine> }
+
+#[derive(Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FileOfLine {
+    /// Its name in the folder of files.
+    pub(crate) id: String,
+    pub(crate) name: String,
+}
+
+/// `None` if the id would lead out of the folder.
+pub(crate) fn path_of(folder: &Path, id: &str) -> Option<PathBuf> {
+    (Path::new(id).file_name() == Some(id.as_ref())).then(|| folder.join(id))
 }
 
 /// An error names the wrong field and what to write instead.
@@ -83,11 +97,11 @@ pub(crate) fn parse(text: &[u8]) -> Result<Line, String> {
         author,
         metadata: fields.object("metadata")?,
         reply_to: fields.number("reply_to")?,
-        created_at: fields.string("created_at")?,
-    };
+        created_at: fields.string("created_at")?, files: Vec::new() };
+ let files: Vec<FileOfLine> = fields.typed("files", r#"a list such as [{"id":"17","name":"a.png"}]"#)?.unwrap_or_default();
     fields.finish()?;
-    let is_message = has_text_or_number || new != NewMessage::text("");
-    let message = is_message.then_some(MessageOfLine { number, new });
+    let is_message = has_text_or_number || !files.is_empty() || new != NewMessage::text("");
+    let message = is_message.then_some(MessageOfLine { number, new, files });
     Ok(Line {
         chat,
         message,
@@ -274,7 +288,7 @@ mod tests {
     fn a_line_with_every_field_is_parsed() {
         let line = parse(FULL.as_bytes());
         let metadata = serde_json::from_str(r#"{"lang":"en"}"#).unwrap();
-        let new = NewMessage {
+        let new = NewMessage {files: Default::default(),
             content: "hi".into(),
             author: Some("Ada".into()),
             metadata: Some(metadata),
@@ -293,7 +307,7 @@ mod tests {
             Ok(Line {
                 chat,
                 addition: None,
-                message: Some(MessageOfLine {
+                message: Some(MessageOfLine {files: Default::default(),
                     number: Some(12),
                     new
                 })

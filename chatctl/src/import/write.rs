@@ -1,12 +1,14 @@
 //! Writes one line of an import. That is one request, except for what the server does not accept:
 //!
 //! - A chat whose key is taken is created without it.
+//! - A file that is missing or refused is left out.
 //! - A text that is too long continues in the messages after it.
 //! - A deleted message takes the place of one without text, and of one that was not imported but
 //!   has replies.
 
+use std::path::{Path};
 use super::keys::ImportKeys;
-use super::line::Addition;
+use super::line::{path_of, Addition};
 use super::scheduler::OutgoingMessage;
 use crate::client::{ApplicationClient, MaybeStored, Response};
 use crate::error::{Error, Refusal, Result};
@@ -32,14 +34,10 @@ pub(crate) struct WrittenMessage {
 /// A repeated call writes nothing new, also if an earlier one ended halfway.
 pub(crate) async fn write_message(
     application: &ApplicationClient<'_>,
-    keys: &ImportKeys,
-    outgoing: &OutgoingMessage,
+    keys: &ImportKeys, folder: &Path, outgoing: &OutgoingMessage,
 ) -> Result<WrittenMessage> {
     let writer = Writer {
-        application,
-        keys,
-        outgoing,
-    };
+        application, keys, folder, outgoing };
     writer.write().await
 }
 
@@ -113,7 +111,7 @@ async fn wait_until_stored(
 
 struct Writer<'a> {
     application: &'a ApplicationClient<'a>,
-    keys: &'a ImportKeys,
+    keys: &'a ImportKeys, folder: &'a Path,
     outgoing: &'a OutgoingMessage,
 }
 
@@ -137,7 +135,8 @@ impl Writer<'_> {
         }
         let parts = split(&message.new.content, LONGEST_TEXT);
         new.content = parts.first().copied().unwrap_or_default().to_owned();
-        let first = match self.create_first(&mut new, &key).await? {
+        new.files = self.upload_files(&mut changes).await?;
+let first = match self.create_first(&mut new, &key).await? {
             Some(created) => created,
             None => {
                 changes.push("has no text; a deleted message takes its place".to_owned());
@@ -153,7 +152,7 @@ impl Writer<'_> {
                 "has more than {LONGEST_TEXT} characters; the text continues in the messages after it"
             ));
         }
-        new.metadata = None;
+        (new.metadata, new.files) = (None, Vec::new());
         for (index, &part) in parts.iter().enumerate().skip(1) {
             new.content = part.to_owned();
             self.create(&new, &format!("{key}-{index}")).await?;
@@ -163,6 +162,27 @@ impl Writer<'_> {
             already_there: first.replayed,
             changes,
         })
+    }
+
+    /// Returns their ids. A file that is missing or refused does not cost its message.
+    async fn upload_files(&self, changes: &mut Vec<String>) -> Result<Vec<String>> {
+        let mut ids = Vec::new();
+        for file in &self.outgoing.message.files {
+            // A link could lead to any file of this machine.
+            let path = path_of(self.folder, &file.id).filter(|path| !path.is_symlink());
+            let Some(bytes) = path.and_then(|path| std::fs::read(path).ok()) else {
+                changes.push(format!("a file is left out, because it cannot be read in {}", self.folder.display()));
+                continue;
+            };
+            match self.application.upload(self.outgoing.chat_number, &file.name, bytes).await {
+                Ok(uploaded) => ids.push(uploaded.id),
+                Err(Error::Refused(refusal)) if refusal.is_caused_by_content() || refusal.is(ProblemType::UnsupportedMediaType) => {
+                    changes.push(format!("a file is left out: {refusal}"));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(ids)
     }
 
     /// `None` if the server refuses the message because it is blank.

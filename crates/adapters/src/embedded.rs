@@ -1,6 +1,7 @@
 //! Opens the ports for a single process on one directory: SQLite, a queue in memory, and a tantivy
 //! index.
 
+use crate::directory::{FileDirectory};
 use crate::memory::applications::MemoryApplications;
 use crate::memory::limiter::MemoryLimiter;
 use crate::memory::notifier::MemoryNotifier;
@@ -9,7 +10,7 @@ use crate::memory::queue::{DirtyKeys, MemoryQueue};
 use crate::sql::{self, SqlStore};
 use crate::tantivy::TantivyIndex;
 use model::error::Result;
-use ports::{Limiter, Numbers, Ports, Search, WorkerPorts};
+use ports::{FileStore, Limiter, Numbers, Ports, Search, WorkerPorts};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -53,12 +54,13 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
     let numbers: Arc<dyn Numbers> = Arc::new(MemoryNumbers::new(store_port.clone(), *number_block));
     let queue = Arc::new(queue);
     let notifier = Arc::new(MemoryNotifier::default());
-    let ports = Ports {
+    let files: Arc<dyn FileStore> = Arc::new(FileDirectory::new(FileDirectory::path_beside(&database_file(data_dir))));
+let ports = Ports {
         store: store_port.clone(),
         application_records: Arc::new(MemoryApplications::new(store_port.clone())),
         numbers: numbers.clone(),
         publisher: queue.clone(),
-        search: search.clone(),
+        search: search.clone(),files: Some(files.clone()),
         notifier: notifier.clone(),
     };
     let worker_ports = WorkerPorts {
@@ -67,8 +69,7 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
         numbers,
         publisher: Arc::new(queue.with_own_slots()),
         subscriber: queue,
-        journal: None,
-        search,
+        journal: None, search, files: Some(files),
         notifier,
     };
     Ok(Embedded {

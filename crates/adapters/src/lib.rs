@@ -5,6 +5,7 @@
 mod batcher;
 #[cfg(feature = "cluster")]
 mod cluster;
+pub mod directory;
 #[cfg(feature = "cluster")]
 pub mod elasticsearch;
 #[cfg(feature = "embedded")]
@@ -16,6 +17,8 @@ pub mod rabbitmq;
 #[cfg(feature = "cluster")]
 pub mod redis;
 mod reserver;
+#[cfg(feature = "cluster")]
+pub mod s3;
 pub mod sql;
 #[cfg(feature = "embedded")]
 pub mod tantivy;

@@ -8,6 +8,8 @@
 //! of applications stays within one partition, because no shard detects a deadlock across shards. A
 //! subquery that has to read the same snapshot takes `app_id` from the outer query.
 
+mod file_states;
+mod files;
 mod activity;
 mod applications;
 mod bind;
@@ -66,7 +68,7 @@ pub use mysql::{
 };
 pub use numbers::SqlNumbers;
 pub use restore::RaisedSequences;
-pub use sqlite::{backup, open_sqlite};
+pub use sqlite::{files_of, backup, open_sqlite};
 
 use crate::batcher::Batcher;
 use crate::identity::Identity;

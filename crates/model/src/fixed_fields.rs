@@ -4,7 +4,7 @@
 //! fingerprint of a request. Code that treats the fields one by one destructures it without `..`,
 //! so it does not compile until it handles a new field.
 
-use crate::User;
+use crate::{Files, User};
 use crate::ids::Number;
 use crate::text::Author;
 use serde::{Deserialize, Serialize};
@@ -16,17 +16,17 @@ pub struct FixedFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<Author>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub reply_to: Option<Number>,
+    pub reply_to: Option<Number>,#[serde(skip_serializing_if = "Option::is_none")] pub files: Option<Files>,
 }
 
 impl FixedFields {
     /// The length of `texts`.
-    pub const TEXTS: usize = 1;
+    pub const TEXTS: usize = 2;
 
     /// The fields of a stub, whose create has not arrived yet.
     pub(crate) const UNKNOWN: Self = Self {
         author: None,
-        reply_to: None,
+        reply_to: None, files: None,
     };
 
     /// The fields whose bytes count against the quota.
@@ -34,9 +34,7 @@ impl FixedFields {
     pub fn texts(&self) -> [Option<&str>; Self::TEXTS] {
         let Self {
             author,
-            reply_to: _,
-        } = self;
-        [author.as_ref().map(Author::as_str)]
+            reply_to: _, files } = self; [author.as_ref().map(Author::as_str), files.as_ref().map(Files::as_str)]
     }
 
     /// The author as a user.
@@ -49,7 +47,7 @@ impl FixedFields {
     pub fn without_texts(&self) -> Self {
         Self {
             author: None,
-            reply_to: self.reply_to,
+            reply_to: self.reply_to, files: None,
         }
     }
 }

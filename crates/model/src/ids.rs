@@ -332,6 +332,10 @@ impl Uid {
         Uuid::from_slice(bytes).ok().map(Self)
     }
 
+    pub fn parse(text: &str) -> Option<Self> {
+        Uuid::try_parse(text).ok().map(Self)
+    }
+
     pub fn as_bytes(&self) -> &[u8; 16] {
         self.0.as_bytes()
     }

@@ -3,6 +3,7 @@
 //! Code that receives a `Number`, a `Content` or a `Token` does not check it again. Only `clock`
 //! reads the clock or draws random bits; elsewhere time and randomness are arguments.
 
+mod files;
 mod changes;
 pub mod clock;
 pub mod command;
@@ -33,6 +34,7 @@ pub mod user_tokens;
 mod users;
 mod webhooks;
 
+pub use files::{File, FileKey, Files, UploadLimits};
 pub use changes::{
     Change, ChangeKind, ChangedMember, ChangedObject, DeletedObject, EventId, LoggedChange, Signal,
     SignalKind, Subject,
@@ -57,7 +59,7 @@ pub use pools::PoolKind;
 pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionsOfUser};
 pub use retention::RetentionDays;
 pub use system_id::SystemId;
-pub use text::{Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
+pub use text::{FileName, Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};
 pub use webhooks::{
     Subscription, SubscriptionEdit, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,

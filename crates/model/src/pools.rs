@@ -27,7 +27,11 @@ pub enum PoolKind {
     Computations,
     /// Readers of events that read the log or their memberships by themselves.
     CatchUps,
-    /// Requests to webhooks.
+    /// The parts of uploads that are in memory.
+ UploadParts,
+ /// Files that are being sent to clients.
+ Downloads,
+/// Requests to webhooks.
     Webhooks,
 }
 

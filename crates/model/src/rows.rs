@@ -295,6 +295,8 @@ pub struct Plan {
     pub changed_reactions: Vec<(ReactionKey, ReactionRow)>,
     pub new_replies: Vec<Reply>,
     pub deleted_replies: Vec<Reply>,
+ /// The new live messages that have files.
+ pub with_files: Vec<MessageRow>,
     /// How the reactions of a message with an emoji change, and without one its replies.
     pub message_counts: BTreeMap<(MessageKey, Option<Emoji>), i64>,
     /// What the new rows add to the activity of their chats.
@@ -425,7 +427,7 @@ impl LedgerEntry {
 pub enum CountKey {
     /// Its bytes include those of the profiles.
     ChatsOf(AppId),
-    /// Its bytes include those of the members and reactions of the chat.
+    /// Its bytes include those of the members, reactions and files of the chat.
     MessagesOf(ChatKey),
     /// All messages of an application, and the bytes of its chats and messages. This is the sum of
     /// the other counts, which a fold updates together with them, so the ledger has no entries for

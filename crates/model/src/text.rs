@@ -204,7 +204,7 @@ text_type!(
 );
 text_type!(
     /// The text of a message: at most 10,000 characters and 40,000 bytes of UTF-8. Only a message
-    /// with metadata can do without text.
+    /// with metadata or files can do without text.
     Content,
     |text| {
         refuse_nul(&text)?;
@@ -229,6 +229,17 @@ text_type!(
         } else {
             Err(InvalidValue::new("is not 1 to 255 printable ASCII characters", "send for example a UUID"))
         }
+    }
+);
+
+text_type!(
+    /// The name of a file: 1 to 200 characters, not blank, without control characters.
+    FileName,
+    |text| {
+        if text.contains(char::is_control) {
+            return Err(InvalidValue::new("contains a control character", "remove it"));
+        }
+        parse_short_text(text)
     }
 );
 

@@ -15,6 +15,7 @@ mod cpu;
 pub mod erasure;
 mod events;
 pub mod expunge;
+pub mod files;
 pub mod gaps;
 mod idempotency;
 mod inbox;

@@ -40,8 +40,7 @@ impl Ops {
     pub async fn create_message(
         &self,
         tenant: TenantId,
-        chat: Number,
-        new: NewMessage,
+        chat: Number, mut new: NewMessage,
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<Accepted> {
@@ -68,8 +67,12 @@ impl Ops {
         {
             return request.replay(stored);
         }
-        let new = NewObject::Message(chat, new);
-        self.accept_create(request, new, origin).await
+        if new.files.is_empty() { return self.accept_create(request, NewObject::Message(chat, new), origin).await; }
+ self.bind_files(chat, &mut new, request.uid).await?;
+ let request = NumberRequest { adds: new.usage(), ..request };
+ let accepted = self.accept_create(request, NewObject::Message(chat, new), origin).await;
+ if !matches!(accepted, Ok(_) | Err(Error::OutcomeUnknown { .. } | Error::Internal(_))) { self.free_files(&request).await; }
+ accepted
     }
 
     /// Reads a message. If it was accepted but is not stored yet, waits up to `wait` for it.

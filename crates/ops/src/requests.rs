@@ -37,6 +37,12 @@ pub struct NewMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Metadata>,
     pub fixed: FixedFields,
+    /// The ids of uploads. A fingerprint has only their number: a repetition may upload them again.
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "length")]
+    pub files: Vec<Uid>,
+    /// The user who sends it; `None`: the backend.
+    #[serde(skip)]
+    pub sender: Option<User>,
     /// The original time of an imported message. A time that is up to five minutes in the future
     /// becomes the current one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -117,9 +123,7 @@ impl NewMessage {
         let Self {
             content,
             metadata,
-            fixed,
-            created_at: _,
-        } = self;
+            fixed, files: _, sender: _, created_at: _ } = self;
         Usage {
             chats: 0,
             messages: 1,
@@ -151,7 +155,7 @@ impl MessageEdit {
 
     pub(crate) fn would_empty(&self, message: &Message) -> bool {
         let (content, metadata) = self.applied_to(message);
-        Message::would_be_empty(content, metadata)
+        message.fixed.files.is_none() && Message::would_be_empty(content, metadata)
     }
 
     fn applied_to<'a>(&'a self, message: &'a Message) -> (&'a Content, Option<&'a Metadata>) {
@@ -254,6 +258,10 @@ pub(crate) fn edited_revs(rev: Rev, edits_text: bool, edits_metadata: bool) -> F
         text: rev_if(edits_text),
         metadata: rev_if(edits_metadata),
     }
+}
+
+fn length<S: serde::Serializer>(ids: &[Uid], to: S) -> Result<S::Ok, S::Error> {
+    ids.len().serialize(to)
 }
 
 fn chat_bytes(name: &Option<Name>, metadata: &Option<Metadata>) -> usize {

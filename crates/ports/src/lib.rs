@@ -7,6 +7,7 @@
 //! means that nothing was done and a retry may soon succeed; and a future that is dropped halfway
 //! has either its whole effect or none.
 
+mod files;
 mod applications;
 mod bundles;
 mod changes;
@@ -30,6 +31,7 @@ mod upkeep;
 mod webhooks;
 mod writing;
 
+pub use files::{FileRow, FileRows, FileStore, PART_BYTES};
 pub use applications::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     MAX_ENDED_KEYS, NewApplication,

@@ -4,6 +4,7 @@
 //! Names follow Prometheus' rules (<https://prometheus.io/docs/practices/naming/>) and start with
 //! `chat_`. Label values come from small enums and route templates, never from what a client sent.
 
+mod files;
 mod admission;
 mod commands;
 mod events;
@@ -16,6 +17,7 @@ mod queues;
 mod time;
 mod upkeep;
 
+pub use files::{downloaded, file_removed, file_store_error, uploaded};
 pub use admission::{PoolLimit, admission_refused};
 pub use commands::{BatchOutcome, batch, command_ages, dead_lettered, outcomes};
 pub use events::{event_delay, stream_closed, stream_opened, webhook_request};
@@ -37,7 +39,7 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     declare::registry(&[
         admission::register,
         commands::register,
-        events::register,
+        events::register,files::register,
         http::register,
         index::register,
         journal::register,

@@ -109,7 +109,7 @@ impl From<Rates> for RateLimit {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Usage {
     pub messages: u64,
-    /// The size of all texts, names and metadata in UTF-8.
+    /// The size of all texts, names and metadata in UTF-8, and of all files.
     pub bytes: u64,
 }
 

@@ -8,6 +8,7 @@
 //! An old client must work with a new server. So reading ignores unknown fields and keeps unknown
 //! values of an enum. The doc comments of the responses are the texts of the OpenAPI document.
 
+mod file;
 mod accepted;
 mod application;
 mod chat;
@@ -32,6 +33,7 @@ mod search;
 mod tests;
 mod webhook;
 
+pub use file::{File};
 pub use accepted::{Accepted, NotYetStored, ProcessingStatus};
 pub use application::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, PageMeta, Quota,

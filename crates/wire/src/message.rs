@@ -1,7 +1,7 @@
 //! Messages: as the server shows them, and as a client sends them.
 
 use crate::json::Json;
-use crate::{ReactionCount, Users};
+use crate::{File, ReactionCount, Users};
 use model::Number;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -21,7 +21,8 @@ pub struct Message {
     pub metadata: Option<Json>,
     #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::maybe_number))]
     pub reply_to: Option<u64>,
-    /// It changes without an event.
+    #[serde(default)] pub files: Vec<File>,
+/// It changes without an event.
     #[serde(default)]
     pub replies_count: u64,
     /// The most frequent first, at most 50.
@@ -43,7 +44,7 @@ impl From<model::Message> for Message {
             chat,
             content,
             metadata,
-            fixed: model::FixedFields { author, reply_to },
+            fixed: model::FixedFields { author, reply_to, files },
             counts: model::MessageCounts { replies, reactions },
             rev,
             created_at,
@@ -60,7 +61,7 @@ impl From<model::Message> for Message {
             content: content.into(),
             author: author.map(String::from),
             metadata: metadata.map(Json::from),
-            reply_to: reply_to.map(Number::get),
+            reply_to: reply_to.map(Number::get),files: files.iter().flat_map(model::Files::list).map(File::from).collect(),
             replies_count: replies,
             reactions: reactions
                 .into_iter()
@@ -167,6 +168,8 @@ pub struct NewMessage {
     pub reply_to: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<String>,
+ /// The ids of uploads.
+ #[serde(skip_serializing_if = "Vec::is_empty")] pub files: Vec<String>,
 }
 
 impl NewMessage {
@@ -177,12 +180,12 @@ impl NewMessage {
             author: None,
             metadata: None,
             reply_to: None,
-            created_at: None,
+            created_at: None, files: Vec::new(),
         }
     }
 }
 
-/// The request that creates a copy of the message.
+/// The request that creates a copy of the message, without its files.
 impl From<Message> for NewMessage {
     #[deny(unused_variables)]
     fn from(message: Message) -> Self {
@@ -194,8 +197,7 @@ impl From<Message> for NewMessage {
             content,
             author,
             metadata,
-            reply_to,
-            replies_count: _,
+            reply_to, files: _, replies_count: _,
             reactions: _,
             rev: _,
             created_at,
@@ -206,7 +208,7 @@ impl From<Message> for NewMessage {
             author,
             metadata,
             reply_to,
-            created_at: Some(created_at),
+            created_at: Some(created_at), files: Vec::new(),
         }
     }
 }

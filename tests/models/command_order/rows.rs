@@ -225,7 +225,7 @@ fn app() -> AppId {
 
 impl Row {
     fn to_chat(self) -> ChatRow {
-        ChatRow {
+        ChatRow {retention_days: None,retention_rev: model::Rev::CREATED,truncated_through: 0,
             hide_members: false,
             external_key: None,
             key: commands::chat(),

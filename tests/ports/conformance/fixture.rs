@@ -261,7 +261,7 @@ pub(super) fn content(text: &str) -> Content {
 }
 
 pub(crate) fn create_chat(key: ChatKey) -> CreateChat {
-    CreateChat {
+    CreateChat {retention_days: None,
         key,
         uid: new_uid(),
         fingerprint: Some(Fingerprint::of(&[b"chat"])),

@@ -39,9 +39,9 @@ pub(crate) enum Command {
     },
     /// Declare exchanges and queues, create an empty search index.
     Topology(TopologyArguments),
-    /// Fold counts, purge deleted data and explain gaps. A long purge takes several passes.
+    /// Fold counts, remove deleted, erased and expired data, and explain gaps. A long purge takes several passes.
     Reconcile(ReconcileArguments),
-    /// Recount chats and messages, and compare the search index with the database; exit code 1 if
+    /// Recount chats and messages, and compare the search index and the bucket with the database; exit code 1 if
     /// anything differs.
     Audit(AuditArguments),
     /// Build a new search index next to the old one, verify that it equals the database, and swap

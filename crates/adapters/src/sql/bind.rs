@@ -7,7 +7,7 @@ use super::decode::{counted_columns, scope_columns, state_code};
 use super::driver::Parameters;
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
-use model::{
+use model::{FileKey, Files, 
     AppId, Author, ChatKey, Content, Emoji, ExternalKey, Fingerprint, Image, KeyId, MessageKey,
     Metadata, Millis, Name, Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State,
     TenantId, Token, Uid, User,
@@ -66,6 +66,7 @@ stored_as! {
     Emoji: |emoji| emoji.as_str().to_owned();
     Role: |role| role.as_str().to_owned();
     Image: |image| image.as_str().to_owned();
+    Files: |files| files.as_str().to_owned();
     Content: |content| content.as_str().to_owned();
     Metadata: |metadata| metadata.as_str().to_owned();
 }
@@ -79,6 +80,12 @@ impl Bind for str {
 impl Bind for ChatKey {
     fn bind_to(&self, parameters: Parameters) -> Parameters {
         (self.app, self.number).bind_to(parameters)
+    }
+}
+
+impl Bind for FileKey {
+    fn bind_to(&self, parameters: Parameters) -> Parameters {
+        (self.app, self.id).bind_to(parameters)
     }
 }
 

@@ -10,7 +10,7 @@ use super::keys::{MEMBER_KEY, OF_MESSAGE, REACTION_KEY};
 use super::ledger::write_ledger;
 use super::statement::{insert, insert_chunks};
 use super::truncations::{self, SCHEDULE};
-use super::{SqlStore, Tx, message_counts};
+use super::{file_states, SqlStore, Tx, message_counts};
 use model::error::Result;
 use model::rows::{CountKey, LedgerEntry};
 use model::{ChatKey, Member, MessageKey, Millis, Number, State, clock};
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 
 /// The members of a chat.
 const MEMBERS: i64 = 0;
-/// Its reactions, replies and their counts.
+/// Its files, reactions, replies and their counts.
 const CONTENTS: i64 = 1;
 /// The reactions to one message.
 const REACTIONS: i64 = 2;
@@ -135,7 +135,10 @@ async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32, now: Millis) -> R
             _ if !is_live => 0,
             SCHEDULE => truncations::schedule_page(tx, cleanup.chat, each, now).await?,
             MEMBERS => remove_members(tx, cleanup.chat, each).await?,
-            _ => remove_contents(tx, *cleanup, each).await?,
+            CONTENTS => {
+ let files = file_states::remove(tx, "files_by_chat", "app_id = ? AND chat_number = ?", cleanup.chat, each, now).await?;
+ files + remove_contents(tx, *cleanup, each - files).await? }
+ _ => remove_contents(tx, *cleanup, each).await?,
         };
         removed += rows;
         if rows < each || cleanup.kind == SCHEDULE {

@@ -1,5 +1,6 @@
 //! `Erasures`, and the table `erasures`.
 
+use super::file_states::{self, ATTACHED};
 use super::applications::lock_application;
 use super::decode::{ColumnReader, DELETED, LIVE, damaged, prefixed};
 use super::dialect::Dialect;
@@ -320,7 +321,9 @@ async fn erase_rows(tx: &mut Tx, erasure: &Erasure, limit: u32, now: Millis) -> 
     );
     let mut rows = u32::try_from(tx.run(sql, (app, user, limit)).await?).expect("at most `limit`");
     rows += u32::from(profiles::remove(tx, *app, user).await?);
-    let _ = now;
+    // Attached ones go with their messages, which may be of a later user with this name.
+    let condition = format!("app_id = ? AND uploader = ? AND state < {ATTACHED} AND changed_at <= ?");
+    rows += file_states::remove(tx, "files_by_uploader", &condition, (app, user, erasure.erased_at), limit, now).await?;
     // Last, because it writes to the log.
     Ok(rows + members::remove_from_all(tx, *app, user, limit.saturating_sub(rows)).await?)
 }

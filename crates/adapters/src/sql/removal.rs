@@ -5,14 +5,14 @@
 //! writers are not blocked.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE, REMOVED, damaged};
-use super::{SqlStore, Tx};
+use super::{file_states, SqlStore, Tx};
 use model::error::Result;
-use model::{AppId, Millis};
+use model::{clock, AppId, Millis};
 
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
 /// in this order, and emptied in the opposite one.
-pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 24] = [
+pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 25] = [
     ("api_keys", "key_id"),
     ("chats", "app_id, number"),
     ("chat_keys", "uid"),
@@ -29,6 +29,7 @@ pub(super) const TABLES_OF_AN_APPLICATION: [(&str, &str); 24] = [
     ),
     ("members", "app_id, user, chat_number"),
     ("profiles", "app_id, user"),
+    ("files", "app_id, id"),
     ("erasures", "app_id, user_hash"),
     ("preconditions", "app_id, chat_number, rev"),
     ("changes", "app_id, last"),
@@ -104,8 +105,10 @@ impl SqlStore {
 
 async fn remove(tx: &mut Tx, app: AppId, limit: u32) -> Result<u32> {
     let mut left = limit;
-    for (table, primary_key) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
-        let condition = match table {
+    // Their rows stay until their bytes are deleted.
+ left -= file_states::remove(tx, "files_by_chat", "app_id = ?", app, left, clock::now()).await?;
+for (table, primary_key) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
+        let condition = match table { "files" => continue,
             "counts" => "kind IN (0, 1, 2, 3) AND app_id = ?",
             _ => "app_id = ?",
         };

@@ -31,7 +31,7 @@ pub(super) const CHAT_COLUMNS: [&str; 17] = [
     "updated_at",
 ];
 
-pub(super) const MESSAGE_COLUMNS: [&str; 19] = [
+pub(super) const MESSAGE_COLUMNS: [&str; 20] = [
     "app_id",
     "chat_number",
     "number",
@@ -44,8 +44,7 @@ pub(super) const MESSAGE_COLUMNS: [&str; 19] = [
     "metadata",
     "metadata_rev",
     "author",
-    "reply_to",
-    "state",
+    "reply_to", "files", "state",
     "rev",
     "created_at",
     "accepted_at",
@@ -57,7 +56,7 @@ pub(super) const MESSAGE_COLUMNS: [&str; 19] = [
 pub(super) const CHAT_TEXTS: TextColumns = TextColumns(&[&["name", "metadata", "external_key"]]);
 pub(super) const MESSAGE_TEXTS: TextColumns =
     TextColumns(&[&["content", "metadata"], &FIXED_TEXTS]);
-const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author"];
+const FIXED_TEXTS: [&str; FixedFields::TEXTS] = ["author", "files"];
 pub(super) const MEMBER_TEXTS: TextColumns = TextColumns(&[&["user"]]);
 pub(super) const REACTION_TEXTS: TextColumns = TextColumns(&[&["user", "emoji"]]);
 pub(super) const PROFILE_TEXTS: TextColumns =
@@ -134,7 +133,7 @@ impl Bind for MessageRow {
             backend_rev,
             metadata,
             metadata_rev,
-            fixed: FixedFields { author, reply_to },
+            fixed: FixedFields { author, reply_to, files },
             state,
             rev,
             created_at,
@@ -154,9 +153,7 @@ impl Bind for MessageRow {
             backend_rev,
             metadata,
             metadata_rev,
-            author,
-            reply_to,
-            state,
+            author, reply_to, files, state,
             rev,
             created_at,
             accepted_at,
@@ -218,7 +215,7 @@ impl ColumnReader<'_> {
             metadata_rev: self.rev()?,
             fixed: FixedFields {
                 author: self.text(Author::from_stored)?,
-                reply_to: self.optional_number()?,
+                reply_to: self.optional_number()?,files: self.files()?,
             },
             state: self.state()?,
             rev: self.rev()?,

@@ -6,13 +6,14 @@
 
 mod dialect;
 
-use super::driver::Pool;
+use super::decode::{ColumnReader};
+use super::driver::{Row, Pool};
 use super::restore::{RaisedSequences, raise_every_sequence};
 use super::{Backend, SqlStore};
 use crate::identity::Identity;
 use dialect::SQLITE;
 use model::error::{Error, Result};
-use model::{Partitions, clock};
+use model::{FileKey, Partitions, clock};
 use sqlx::migrate::{MigrateError, Migrator};
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
 use sqlx::{Connection, Executor, SqliteConnection, SqlitePool};
@@ -145,7 +146,7 @@ async fn raise_sequences_of_backup(tx: &mut super::Tx) -> Result<Option<RaisedSe
     let row = tx.fetch_optional("PRAGMA user_version", ()).await?;
     let version: i64 = row
         .as_ref()
-        .map_or(Ok(0), |row| super::decode::ColumnReader::over(row).get())?;
+        .map_or(Ok(0), |row| ColumnReader::over(row).get())?;
     if version != BACKUP_VERSION {
         return Ok(None);
     }
@@ -187,6 +188,21 @@ pub async fn backup(file: &Path, target: &Path) -> Result<()> {
         remove(&partial)?;
     }
     finished
+}
+
+/// The files that a database, which may be a backup, needs besides itself, with their sizes.
+pub async fn files_of(database: &Path) -> Result<Vec<(FileKey, u64)>> {
+    let reading = async {
+        let mut conn = SqliteConnection::connect_with(&options(database)).await?;
+        let rows = conn.fetch_all("SELECT app_id, id, size FROM files WHERE size > 0").await?;
+        conn.close().await.map(|()| rows)
+    };
+    let rows = reading.await.map_err(|error| Error::unavailable("SQLite database", error))?;
+    let file = |row: Row| {
+        let mut row = ColumnReader::over(&row);
+        Ok((row.file_key()?, row.count()?))
+    };
+    rows.into_iter().map(Row::from).map(file).collect()
 }
 
 /// Marks the copy as a backup, syncs it and renames it to `target`.

@@ -45,6 +45,12 @@ pub struct ServerSettings {
     #[arg(long = "elasticsearch-url-file", env = "CHAT_ELASTICSEARCH_URL_FILE", value_name = "PATH",
           default_value = "$CHAT_ELASTICSEARCH_URL", value_parser = parse::url)]
     elasticsearch_url: SecretString,
+    /// The bucket for files, in S3 or a compatible server:
+    /// https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET?region=REGION. Without keys, AWS's variables and roles
+    /// apply. Unset: uploads are refused.
+    #[arg(long = "s3-url-file", env = "CHAT_S3_URL_FILE", value_name = "PATH",
+        default_value = "$CHAT_S3_URL", value_parser = parse::url)]
+    s3_url: SecretString,
     /// The OpenTelemetry collector for traces, by OTLP over HTTP with protobuf; /v1/traces is
     /// appended. Unset: no traces. Needs a build with the feature otlp.
     #[arg(long = "otlp-endpoint-file", env = "CHAT_OTLP_ENDPOINT_FILE", value_name = "PATH",
@@ -67,8 +73,11 @@ pub struct ServerSettings {
     #[arg(long, env = "CHAT_ELASTICSEARCH_CA_FILE", value_name = "/etc/chat/elasticsearch-ca.pem",
           value_parser = parse::ca_file)]
     elasticsearch_ca_file: Option<CaFile>,
+    /// The same for the bucket only. Unset: CHAT_TLS_CA_FILE applies.
+    #[arg(long, env = "CHAT_S3_CA_FILE", value_name = "/etc/chat/s3-ca.pem", value_parser = parse::ca_file)]
+    s3_ca_file: Option<CaFile>,
     /// Servers that can be used without TLS, which exposes passwords and messages to the network:
-    /// mysql, rabbitmq, redis, elasticsearch, otlp, separated by commas. Unset: none.
+    /// mysql, rabbitmq, redis, elasticsearch, s3, otlp, separated by commas. Unset: none.
     #[arg(
         long,
         env = "CHAT_TLS_INSECURE",
@@ -116,9 +125,7 @@ pub enum Server {
     Mysql,
     Rabbitmq,
     Redis,
-    Elasticsearch,
-    Otlp,
-}
+    Elasticsearch, S3, Otlp }
 
 fn numbering() -> impl TypedValueParser<Value = Numbering> {
     PossibleValuesParser::new(["redis", "mysql"]).map(|name| match name.as_str() {
@@ -136,7 +143,7 @@ impl ServerSettings {
             let url = url.expose_secret();
             let required = match server {
                 Server::Redis => self.numbering == Numbering::Redis,
-                Server::Otlp => false,
+                Server::S3 | Server::Otlp => false,
                 _ => variable != "CHAT_RABBITMQ_MANAGEMENT_URL",
             };
             if url.is_empty() && !required {
@@ -147,9 +154,8 @@ impl ServerSettings {
                 plaintext: self.tls_insecure.contains(&server),
             };
             let (scheme, port) = match tls.strip_suffix('s') {
-                // RabbitMQ's ports without TLS are the next ones, those of the others are the same.
-                Some(plain) if trust.plaintext => {
-                    (plain, port + u16::from(server == Server::Rabbitmq))
+                                Some(plain) if trust.plaintext => {
+                    (plain, match server { Server::Rabbitmq => port + 1, Server::S3 => 80, _ => port })
                 }
                 _ => (tls, port),
             };
@@ -202,7 +208,8 @@ impl ServerSettings {
             "https",
             9200,
         );
-        let otlp = endpoint(
+        let s3 = endpoint("CHAT_S3_URL", &self.s3_url, Server::S3, "https", 443);
+let otlp = endpoint(
             "CHAT_OTLP_ENDPOINT",
             &self.otlp_endpoint,
             Server::Otlp,
@@ -216,9 +223,7 @@ impl ServerSettings {
                     rabbitmq,
                     rabbitmq_management,
                     redis,
-                    elasticsearch,
-                    otlp,
-                    key_prefix: self.key_prefix.clone(),
+                    elasticsearch, s3, otlp, key_prefix: self.key_prefix.clone(),
                     mysql_connections: self.mysql_connections,
                     numbering: self.numbering,
                     partitions: self.partitions,
@@ -243,7 +248,7 @@ impl ServerSettings {
             Server::Rabbitmq => &self.rabbitmq_ca_file,
             Server::Redis => &self.redis_ca_file,
             Server::Elasticsearch => &self.elasticsearch_ca_file,
-            Server::Otlp => &None,
+            Server::S3 => &self.s3_ca_file,Server::Otlp => &None,
         };
         own.as_ref().or(self.tls_ca_file.as_ref())
     }
