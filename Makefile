@@ -89,7 +89,7 @@ faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under
 	$(if $(filter dev,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p api -p worker --features $(CLUSTER))
 	tests/scripts/offline/is-possible
 	tests/scripts/offline/install-missing nft:nftables ip:iproute2
-	tests/scripts/offline/fetch trixie sid elasticsearch > /dev/null
+	tests/scripts/offline/fetch trixie sid elasticsearch s3 > /dev/null
 	target=$$(realpath -m $${CARGO_TARGET_DIR:-target}); \
 	E2E_PROGRAMS=$$target/$(subst dev,debug,$(PROFILE)) FAULTS_DIR=$$target/faults/$(PROFILE) FAULTS_MINUTES=$(MINUTES) \
 		FAULTS_SEED=$(SEED) FAULTS_RATE=$(RATE) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
@@ -152,7 +152,7 @@ demo: ## import sample conversations into the running chat of `make run` or `mak
 	CHATCTL_TOKEN=$$token $$chatctl import examples/conversations.jsonl; \
 	echo "Search them with:  CHATCTL_TOKEN=$$token $$chatctl search invioce"
 
-stack-up: ## start MySQL, MariaDB, Redis, RabbitMQ and Elasticsearch; addresses in target/stack.env
+stack-up: ## start MySQL, MariaDB, Redis, RabbitMQ, Elasticsearch and S3; addresses in target/stack.env
 	@tests/scripts/stack up
 
 stack-down: ## stop what stack-up started, and delete its data

@@ -8,6 +8,7 @@
 #   Redis          redis://127.0.0.1:23379, with TLS on 23380
 #   RabbitMQ       amqp://chatsystem:development@127.0.0.1:23672, with TLS on 23671, management on http://127.0.0.1:23673
 #   Elasticsearch  http://127.0.0.1:23920
+#   S3             http://chatsystem:development@127.0.0.1:23833/chat
 #
 # `make stack-up` starts them and writes these addresses to a file for the tests.
 name: chatsystem-tests
@@ -117,6 +118,32 @@ services:
       timeout: 5s
       retries: 60
 
+  s3:
+    image: chrislusf/seaweedfs:4.18
+    # Only S3 asks for credentials, so the other parts listen on the loopback interface.
+    command: >-
+      server -dir=/data -ip=127.0.0.1 -master.telemetry=false -master.peers=none
+      -master.volumePreallocate=false -master.volumeSizeLimitMB=1024 -volume.max=40
+      -volume.preStopSeconds=0 -s3 -s3.ip.bind=0.0.0.0 -s3.iam=false -s3.port.iceberg=0
+    environment:
+      AWS_ACCESS_KEY_ID: chatsystem
+      AWS_SECRET_ACCESS_KEY: development
+      WEED_MASTER_VOLUME_GROWTH_COPY_1: "1"
+    ports:
+      - "127.0.0.1:23833:8333"
+    volumes:
+      - s3:/data
+    healthcheck:
+      # Also creates the bucket, for which there is no option. To the filer, it is a directory.
+      test:
+        - CMD-SHELL
+        - >-
+          curl -sf http://127.0.0.1:8333/healthz &&
+          { curl -sf http://127.0.0.1:8888/buckets/chat/ || curl -sf -X POST http://127.0.0.1:8888/buckets/chat/; }
+      interval: 2s
+      timeout: 5s
+      retries: 60
+
 configs:
   rabbitmq:
     content: |
@@ -132,3 +159,4 @@ volumes:
   redis:
   rabbitmq:
   elasticsearch:
+  s3:

@@ -77,6 +77,8 @@ make_opensearch() {
     mkdir -p "$1/installed/libexec/opensearch/plugins"
 }
 
+make_s3() { conda_forge "$1" "seaweedfs=$(version s3)" weed; }
+
 make_galera() {
     debian "$1/debian" trixie extract galera-4
     cp "$1/debian/usr/lib/libgalera_smm.so" "$1"
