@@ -7,3 +7,4 @@ spec:
   deletionPolicy: Retain     # Retain: deleting this resource deletes no data | Delete: it deletes the application with all data
   quota: {chats: 100000, messages: 10000000, bytes: 5000000000}   # the most that the application may store; absent: no limit
   rateLimit: {keyRequestsPerSecond: 20000}   # like api.rateLimit of the ChatSystem, whose rates apply where one is absent
+  retentionDays: 365         # messages are removed for good at this age; absent: never

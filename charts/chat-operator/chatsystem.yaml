@@ -7282,6 +7282,13 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              retentionDays:
+                description: "Days after which messages are removed for good. Absent: never, even if it was set through the API."
+                format: int32
+                maximum: 36500.0
+                minimum: 1.0
+                nullable: true
+                type: integer
             required:
             - chatSystemName
             type: object

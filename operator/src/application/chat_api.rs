@@ -35,14 +35,17 @@ pub(super) struct Application {
     quota: Quota,
     #[serde(default)]
     rate_limit: Rates,
+    retention_days: Option<i32>,
     /// Only in the response to the request that has created the key.
     pub(super) api_key: Option<String>,
 }
 
 impl Application {
-    /// Whether it has the quota and the rates of the specification.
+    /// Whether it has the quota, the rates and the retention of the specification.
     pub(super) fn has_limits_of(&self, spec: &ChatApplicationSpec) -> bool {
-        self.quota == spec.quota && self.rate_limit == spec.rate_limit.into()
+        self.quota == spec.quota
+            && self.rate_limit == spec.rate_limit.into()
+            && self.retention_days == spec.retention_days
     }
 }
 
@@ -142,7 +145,8 @@ impl ChatApi {
         Ok(shown.is_some())
     }
 
-    /// Sets the quota and the rates of an application, unless it has those of the specification.
+    /// Sets the quota, the rates and the retention of an application, unless it has those of the
+    /// specification.
     pub(super) async fn set_limits(
         &self,
         application: &Application,
@@ -161,6 +165,10 @@ impl ChatApi {
         let rates = Rates::from(spec.rate_limit);
         if application.rate_limit != rates {
             send(put("rate_limit").json(&rates)).await?;
+        }
+        if application.retention_days != spec.retention_days {
+            let body = json!({ "retention_days": spec.retention_days });
+            send(put("retention").json(&body)).await?;
         }
         Ok(())
     }

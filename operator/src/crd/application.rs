@@ -58,6 +58,10 @@ pub struct ChatApplicationSpec {
     /// Requests per second. A rate that is absent is that of the ChatSystem, even if it was set through the API.
     #[serde(default)]
     pub rate_limit: ApplicationRateLimit,
+    /// Days after which messages are removed for good. Absent: never, even if it was set through the API.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 36_500))]
+    pub retention_days: Option<i32>,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -232,6 +232,28 @@ fn the_limits_of_an_application_are_those_of_its_resource() {
 }
 
 #[test]
+fn the_retention_of_an_application_is_that_of_its_resource() {
+    with_a_chat_api(async |namespace, api| {
+        create(&namespace, "billing", "Retain").await;
+        wait_for_key(&namespace, "billing", "").await;
+        let set = async |days: &serde_json::Value| {
+            let change = json!({ "spec": { "retentionDays": days } });
+            patch(&namespace, "billing", change).await
+        };
+        for days in [json!(1), json!(36_500), json!(null)] {
+            set(&days).await.unwrap();
+            eventually(&format!("the retention is {days}"), async || {
+                (api.only_application().retention_days == days).then_some(())
+            })
+            .await;
+        }
+        for days in [json!(0), json!(36_501)] {
+            assert!(set(&days).await.is_err(), "{days}");
+        }
+    });
+}
+
+#[test]
 fn a_key_stays_valid_while_the_api_is_down() {
     with_a_chat_api(async |namespace, _| {
         create(&namespace, "billing", "Retain").await;

@@ -13,13 +13,14 @@ use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Each is the name of the resource to which it happens.
-const CHANGES: [&str; 8] = [
+const CHANGES: [&str; 9] = [
     "secret-deleted",
     "key-changed",
     "url-changed",
     "credentials-of-another",
     "key-revoked",
     "quota-changed",
+    "retention-changed",
     "finalizer-removed",
     "application-deleted",
 ];
@@ -45,6 +46,9 @@ fn changes_of_the_secret_and_of_the_application_are_undone_or_reported() {
         let token = |name: &str| &before[name]["token"];
         api.with(token("key-revoked"), |one| one.keys[0].1 = true);
         api.with(token("quota-changed"), |one| one.quota["bytes"] = json!(1));
+        api.with(token("retention-changed"), |one| {
+            one.retention_days = json!(1)
+        });
         let removed = json!({ "metadata": { "finalizers": null } });
         patch(&namespace, "finalizer-removed", removed)
             .await
@@ -64,6 +68,7 @@ fn changes_of_the_secret_and_of_the_application_are_undone_or_reported() {
                     && values.get("url") == before[name].get("url")
                     && application.active_keys().contains(&values["key"])
                     && application.quota["bytes"].is_null()
+                    && application.retention_days.is_null()
                     && !resource.finalizers().is_empty();
                 is_undone.then_some(())
             })

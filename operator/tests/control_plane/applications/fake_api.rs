@@ -42,6 +42,7 @@ pub(super) struct FakeApplication {
     pub(super) quota: Value,
     /// `None` until it is set.
     pub(super) rate_limit: Option<Value>,
+    pub(super) retention_days: Value,
     pub(super) is_deleted: bool,
     /// Each key, and whether it was revoked.
     pub(super) keys: Vec<(String, bool)>,
@@ -55,7 +56,12 @@ impl FakeApplication {
 
     fn json(&self) -> Value {
         let rates = self.rate_limit.clone().unwrap_or_else(|| json!({}));
-        json!({ "token": self.token, "quota": self.quota, "rate_limit": rates })
+        json!({
+            "token": self.token,
+            "quota": self.quota,
+            "rate_limit": rates,
+            "retention_days": self.retention_days,
+        })
     }
 
     fn add_key(&mut self) -> String {
@@ -81,6 +87,7 @@ impl FakeChatApi {
             .route("/api/v1/applications", post(create_application))
             .route("/api/v1/applications/{token}", application)
             .route("/api/v1/applications/{token}/quota", put(set_quota))
+            .route("/api/v1/applications/{token}/retention", put(set_retention))
             .route(
                 "/api/v1/applications/{token}/rate_limit",
                 put(set_rate_limit),
@@ -217,6 +224,19 @@ async fn set_rate_limit(
     Json(rates): Json<Value>,
 ) -> Response {
     let set = api.change(&headers, &token, |one| one.rate_limit = Some(rates));
+    set.map(|()| StatusCode::OK).into_response()
+}
+
+async fn set_retention(
+    State(api): State<FakeChatApi>,
+    Path(token): Path<String>,
+    headers: HeaderMap,
+    Json(body): Json<Value>,
+) -> Response {
+    let Some(days) = body.get("retention_days") else {
+        return StatusCode::BAD_REQUEST.into_response();
+    };
+    let set = api.change(&headers, &token, |one| one.retention_days = days.clone());
     set.map(|()| StatusCode::OK).into_response()
 }
 
