@@ -1,4 +1,4 @@
-# The whole chat on MySQL, Redis, RabbitMQ and Elasticsearch, built from this directory.
+# The whole chat on MySQL, Redis, RabbitMQ, Elasticsearch and SeaweedFS (S3), built from this directory.
 #
 #   docker compose up                  then open http://127.0.0.1:8080
 #   docker compose down --volumes      also deletes the data
@@ -13,7 +13,8 @@ x-servers: &servers
   CHAT_RABBITMQ_URL: amqp://chat:development@rabbitmq:5672/%2f
   CHAT_RABBITMQ_MANAGEMENT_URL: http://chat:development@rabbitmq:15672
   CHAT_ELASTICSEARCH_URL: http://elasticsearch:9200
-  CHAT_TLS_INSECURE: mysql,redis,rabbitmq,elasticsearch
+  CHAT_S3_URL: http://chat:development@s3:8333/chat
+  CHAT_TLS_INSECURE: mysql,redis,rabbitmq,elasticsearch,s3
 
 x-prepared: &prepared
   migrate: {condition: service_completed_successfully}
@@ -69,6 +70,7 @@ services:
       redis: {condition: service_healthy}
       rabbitmq: {condition: service_healthy}
       elasticsearch: {condition: service_healthy}
+      s3: {condition: service_healthy}
 
   mysql:
     image: mysql:9
@@ -122,8 +124,31 @@ services:
       <<: *patience
       test: [CMD, bash, -c, "exec 3<> /dev/tcp/127.0.0.1/9200"]
 
+  s3:
+    image: chrislusf/seaweedfs:4.18
+    # Only S3 asks for credentials, so the other parts listen on the loopback interface.
+    command: >-
+      server -dir=/data -ip=127.0.0.1 -master.telemetry=false -master.peers=none
+      -master.volumePreallocate=false -master.volumeSizeLimitMB=256 -volume.max=0
+      -volume.preStopSeconds=0 -s3 -s3.ip.bind=0.0.0.0 -s3.iam=false -s3.port.iceberg=0
+    environment:
+      AWS_ACCESS_KEY_ID: chat
+      AWS_SECRET_ACCESS_KEY: development
+      WEED_MASTER_VOLUME_GROWTH_COPY_1: "1"
+    volumes:
+      - s3:/data
+    healthcheck:
+      <<: *patience
+      # Also creates the bucket, for which there is no option. To the filer, it is a directory.
+      test:
+        - CMD-SHELL
+        - >-
+          curl -sf http://127.0.0.1:8333/healthz &&
+          { curl -sf http://127.0.0.1:8888/buckets/chat/ || curl -sf -X POST http://127.0.0.1:8888/buckets/chat/; }
+
 volumes:
   mysql:
   redis:
   rabbitmq:
   elasticsearch:
+  s3:

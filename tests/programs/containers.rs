@@ -56,7 +56,8 @@ async fn the_api_of_compose_needs_no_key_but_refuses_other_hosts_and_websites() 
         .env("CHAT_REDIS_URL", "redis://127.0.0.1:1")
         .env("CHAT_RABBITMQ_URL", "amqp://127.0.0.1:1")
         .env("CHAT_RABBITMQ_MANAGEMENT_URL", "http://127.0.0.1:1")
-        .env("CHAT_ELASTICSEARCH_URL", "http://127.0.0.1:1");
+        .env("CHAT_ELASTICSEARCH_URL", "http://127.0.0.1:1")
+        .env("CHAT_S3_URL", "http://chat:development@127.0.0.1:1/chat");
     let (api, _stdout) = Process::spawn(api, &dir.path().join("log"));
     let base = api.url("api").await.replace("0.0.0.0", "127.0.0.1");
     for (header, value, status) in [
