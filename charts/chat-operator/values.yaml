@@ -7,9 +7,9 @@ image:
   # Names of Secrets: [{name: registry}].
   pullSecrets: []
 
-# true: also creates one instance of MySQL, Redis, RabbitMQ and Elasticsearch, and the Secrets that examples/trial.yaml refers to:
-# with the address of each server, and with the key that can create applications. For trying out only: the servers have no TLS,
-# no replica and no backup.
+# true: also creates one instance of MySQL, Redis, RabbitMQ, Elasticsearch and SeaweedFS (S3), and the Secrets that
+# examples/trial.yaml refers to: with the address of each server, and with the key that can create applications. For trying out
+# only: the servers have no TLS, no replica and no backup.
 trial: false
 
 # The definitions of the resources ChatSystem and ChatApplication.
@@ -107,3 +107,7 @@ servers:
     javaOptions: -Xms512m -Xmx512m
     storage: 8Gi
     resources: {requests: {cpu: 100m, memory: 1Gi}}
+  s3:
+    image: chrislusf/seaweedfs:4.18
+    storage: 8Gi
+    resources: {requests: {cpu: 50m, memory: 192Mi}}

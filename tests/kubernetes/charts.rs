@@ -59,8 +59,8 @@ async fn upgrading_or_removing_the_servers_keeps_their_passwords_and_data() {
     let original = passwords_and_volumes(&system);
     assert_eq!(
         original.len(),
-        9,
-        "a Secret and a volume for each of four servers, and the admin key"
+        11,
+        "a Secret and a volume for each of five servers, and the admin key"
     );
     let redis = [
         "get",

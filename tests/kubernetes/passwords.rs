@@ -14,6 +14,7 @@ pub(crate) fn passwords(system: &System) -> BTreeSet<String> {
         ("chat-redis", "password"),
         ("chat-rabbitmq", "password"),
         ("chat-elasticsearch", "password"),
+        ("chat-s3", "password"),
         ("chat-admin", "key"),
         ("acme-signing-key", "key"),
     ];

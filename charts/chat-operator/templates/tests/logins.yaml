@@ -45,4 +45,12 @@ spec:
             - {name: {{ upper $server }}, valueFrom: {secretKeyRef: {name: chat-{{ $server }}, key: password}}}
             {{- end }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+        # Requests to S3 are signed, which curl in this image can do.
+        - name: s3
+          image: {{ .Values.servers.s3.image }}
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, 'curl --silent --show-error --fail --max-time 10 --head --aws-sigv4 aws:amz:us-east-1:s3 "$URL"']
+          env:
+            - {name: URL, valueFrom: {secretKeyRef: {name: chat-s3, key: url}}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}

@@ -29,8 +29,8 @@ chat-{{ .server }}.{{ .root.Release.Namespace }}.svc
 
 {{- /*
 The Service and the StatefulSet of a server, which has one pod. Takes root, server, user (the user id of the official
-image), ports (a list of [name, number]; the probes use the first), data (the directory on the volume), arguments, env,
-and files (maps keys of the server's Secret to the paths where they are mounted).
+image), ports (a list of [name, number]; the probes use the first), data (the directory on the volume), command, arguments,
+env, files (maps keys of the server's Secret to the paths where they are mounted), and started (a script for the startup probe).
 */}}
 {{- define "chat-operator.server" -}}
 {{- $servers := .root.Values.servers -}}
@@ -80,6 +80,9 @@ spec:
         - name: {{ .server }}
           image: {{ $values.image }}
           imagePullPolicy: IfNotPresent
+          {{- with .command }}
+          command: {{ toJson . }}
+          {{- end }}
           {{- with .arguments }}
           args: {{ toJson . }}
           {{- end }}
@@ -90,7 +93,11 @@ spec:
             {{- range .ports }}
             - {name: {{ first . }}, containerPort: {{ last . }}, protocol: TCP}
             {{- end }}
+          {{- if .started }}
+          startupProbe: {exec: {command: [sh, -c, {{ quote .started }}]}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
+          {{- else }}
           startupProbe: {tcpSocket: {port: {{ first (first .ports) }}}, periodSeconds: 2, failureThreshold: 150}
+          {{- end }}
           readinessProbe: {tcpSocket: {port: {{ first (first .ports) }}}, periodSeconds: 5}
           resources: {{ toJson $values.resources }}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -17,6 +17,8 @@ make_node() {
 
 make_backends() {
     "$here/install-missing" jlink:default-jdk-headless
+    mkdir "$1/work"
+    debian "$1/work/curl" trixie extract curl
     "$here/backends/build" "$1"
 }
 
