@@ -23,7 +23,7 @@ spec:
   mysql:
     urlSecretRef: {name: acme-mysql}                             # key: url
     migrationURLSecretRef: {name: acme-mysql, key: migrationUrl} # account that can change tables; absent: urlSecretRef
-    # passwordSecretRef, migrationPasswordSecretRef: {name, key} # if another Secret has the password; also in redis and elasticsearch
+    # passwordSecretRef, migrationPasswordSecretRef: {name, key} # if another Secret has the password; also in redis, elasticsearch and s3
     migrationDeadlineSeconds: 86400                              # a migration that takes longer is stopped
     tls: {mode: Verify, caSecretRef: {name: acme-ca, key: ca.crt}} # Verify | Plaintext
   redis:
@@ -35,6 +35,9 @@ spec:
     tls: {mode: Verify}
   elasticsearch:
     urlSecretRef: {name: acme-elasticsearch}
+    tls: {mode: Verify}
+  s3:                              # for files; absent: uploads are refused
+    urlSecretRef: {name: acme-s3}  # https://ACCESS_KEY:SECRET_KEY@host/bucket?region=eu-central-1
     tls: {mode: Verify}
   api:
     replicas: 2                    # kubectl scale; no effect while autoscaling is set
@@ -48,6 +51,7 @@ spec:
       adminKeySecretRef: {name: acme-admin, key: key} # absent: applications cannot be created
       signingKeySecretRef: {name: acme-signing-key, key: key} # absent: the operator creates the Secret
     rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50, keyRequestsPerSecond: 5000, usersRequestsPerSecond: 5000}
+    files: {maxBytes: 52428800, types: ["image/*", application/pdf]} # default: 25 MiB, all types
     trustedProxies: 1              # number of proxies in front that append to X-Forwarded-For
     page: true                     # the web page on which people use the chat; default: false
     corsOrigins: [https://app.example.com] # origins whose pages may call the API
@@ -82,12 +86,12 @@ spec:
       className: traefik
       tlsSecretName: chat-example-com
       annotations: {cert-manager.io/cluster-issuer: letsencrypt}
-    # httpRoute: {parentRefs: [{name: public, namespace: gateways, sectionName: https}]}
+    # httpRoute: {parentRefs: [{name: public, namespace: gateways, sectionName: https}], keepGatewayTimeout: false}
   networkPolicy:
     enabled: true
     apiFrom: []                    # who can reach the API; empty: every address
     metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}] # empty: every pod
-    egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379] # ports of the servers' pods or hosts and of webhooks, any address, besides DNS
+    egressPorts: [443, 3306, 5671, 5672, 6379, 8333, 9000, 9200, 15671, 15672, 26379] # ports of the servers' pods or hosts and of webhooks, any address, besides DNS
   monitoring:
     podMonitor: {enabled: true, labels: {release: kube-prometheus-stack}}
   commonLabels: {app.kubernetes.io/part-of: shop}          # of all objects of this system, including pods and Jobs

@@ -8,5 +8,6 @@ spec:
   redis:         {urlSecretRef: {name: chat-redis}, tls: {mode: Plaintext}}
   rabbitmq:      {urlSecretRef: {name: chat-rabbitmq}, managementURLSecretRef: {name: chat-rabbitmq, key: managementUrl}, tls: {mode: Plaintext}}
   elasticsearch: {urlSecretRef: {name: chat-elasticsearch}, tls: {mode: Plaintext}}
+  s3:            {urlSecretRef: {name: chat-s3}, tls: {mode: Plaintext}}
   api:           {auth: {adminKeySecretRef: {name: chat-admin, key: key}}}
   exposure:      {type: Ingress, host: localhost}

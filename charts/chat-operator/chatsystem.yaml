@@ -77,6 +77,8 @@ spec:
                     createsPerSecond: 50
                     keyRequestsPerSecond: 5000
                     usersRequestsPerSecond: 5000
+                  files:
+                    maxBytes: 26214400
                   page: false
                 description: The HTTP API.
                 properties:
@@ -640,7 +642,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -726,6 +728,27 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  files:
+                    default:
+                      maxBytes: 26214400
+                    description: Limits of uploads, which need spec.s3.
+                    properties:
+                      maxBytes:
+                        default: 26214400
+                        description: Maximum size of a file.
+                        format: int64
+                        maximum: 1073741824.0
+                        minimum: 1.0
+                        type: integer
+                      types:
+                        description: "Media types that may be uploaded, such as image/* or application/pdf. Empty: all."
+                        items:
+                          maxLength: 255
+                          pattern: ^[a-z]+/(\*|[-a-z0-9.+_]+)$
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
                   nodeSelector:
                     additionalProperties:
                       type: string
@@ -1096,6 +1119,9 @@ spec:
                     description: HTTPRoute settings.
                     nullable: true
                     properties:
+                      keepGatewayTimeout:
+                        description: "With spec.s3, the route turns off the timeout for requests, because an upload can take ten minutes. If true, it does not: for gateways that refuse routes with timeouts."
+                        type: boolean
                       parentRefs:
                         description: The Gateways it attaches to.
                         items:
@@ -1477,6 +1503,8 @@ spec:
                   - 5671
                   - 5672
                   - 6379
+                  - 8333
+                  - 9000
                   - 9200
                   - 15671
                   - 15672
@@ -1613,6 +1641,8 @@ spec:
                     - 5671
                     - 5672
                     - 6379
+                    - 8333
+                    - 9000
                     - 9200
                     - 15671
                     - 15672
@@ -2219,7 +2249,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: name is a setting that the operator sets itself
-                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                            rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                         value:
                           description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                           maxLength: 4096
@@ -4138,6 +4168,88 @@ spec:
                 required:
                 - urlSecretRef
                 type: object
+              s3:
+                description: "S3 or a compatible server, for files. Absent: uploads are refused."
+                nullable: true
+                properties:
+                  passwordSecretRef:
+                    description: >-
+                      Secret key for the address in urlSecretRef, if another Secret contains it. Not
+                      percent-encoded.
+                    nullable: true
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  tls:
+                    default:
+                      mode: Verify
+                    description: Encryption of the connection.
+                    properties:
+                      caSecretRef:
+                        description: "Certificate authorities (PEM) to trust for this server. Absent: those of the system."
+                        nullable: true
+                        properties:
+                          key:
+                            default: url
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      mode:
+                        default: Verify
+                        description: "Verify: TLS with verified certificate and host name. Plaintext: TLS is optional, which can expose passwords and messages to the network."
+                        enum:
+                        - Verify
+                        - Plaintext
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .caSecretRef
+                      message: caSecretRef requires mode Verify
+                      rule: self.mode == 'Verify' || !has(self.caSecretRef)
+                  urlSecretRef:
+                    description: "Address with keys and bucket: https://ACCESS_KEY:SECRET_KEY@host/bucket?region=eu-central-1. Without keys, the cloud role of the pod is used. Instead of the key url, the Secret can have the keys host, port, username, password and bucket."
+                    properties:
+                      key:
+                        default: url
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - urlSecretRef
+                type: object
               service:
                 default:
                   type: ClusterIP
@@ -4691,7 +4803,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -5360,7 +5472,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6029,7 +6141,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096
@@ -6746,7 +6858,7 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: name is a setting that the operator sets itself
-                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
+                                rule: "!self.matches('^(CHAT_LISTEN|CHAT_ADMIN_LISTEN|CHAT_MYSQL_URL|CHAT_MYSQL_CA_FILE|CHAT_REDIS_URL|CHAT_REDIS_CA_FILE|CHAT_RABBITMQ_URL|CHAT_RABBITMQ_MANAGEMENT_URL|CHAT_RABBITMQ_CA_FILE|CHAT_ELASTICSEARCH_URL|CHAT_ELASTICSEARCH_CA_FILE|CHAT_S3_URL|CHAT_S3_CA_FILE|CHAT_TLS_INSECURE|CHAT_KEY_PREFIX|CHAT_NUMBERING|CHAT_PARTITIONS|CHAT_JOURNAL|CHAT_JOURNAL_MAX_AGE_SECONDS|CHAT_JOURNAL_MAX_BYTES|CHAT_AUTH_MODE|CHAT_ADMIN_KEY|CHAT_SIGNING_KEY|CHAT_TRUSTED_PROXIES|CHAT_PATH_PREFIX|CHAT_PAGE|CHAT_CORS_ORIGINS|CHAT_MAX_FILE_BYTES|CHAT_FILE_TYPES|CHAT_WEBHOOK_NETWORKS|CHAT_RATE_LIMIT|CHAT_EXPECTED_REPLICAS|CHAT_LOG)(_FILE)?$')"
                             value:
                               description: "Variable references $(VAR_NAME) are expanded using the previously defined environment variables in the container and any service environment variables. If a variable cannot be resolved, the reference in the input string will be unchanged. Double $$ are reduced to a single $, which allows for escaping the $(VAR_NAME) syntax: i.e. \"$$(VAR_NAME)\" will produce the string literal \"$(VAR_NAME)\". Escaped references will never be expanded, regardless of whether the variable exists or not. Defaults to \"\"."
                               maxLength: 4096

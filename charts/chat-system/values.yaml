@@ -27,7 +27,7 @@ journal: {enabled: true, maxAgeSeconds: 90000, maxSize: 2Gi}
 
 # The servers. The address of each is in a Secret in the release's namespace. `tls.mode` is Verify or Plaintext.
 # `tls.caSecretRef` ({name, key}) refers to the CA certificates (PEM) to trust instead of the system's.
-# With `key: ""`, the Secret has the keys host, port, username, password, and database or vhost instead of a URL.
+# With `key: ""`, the Secret has the keys host, port, username, password, and database, vhost or bucket instead of a URL.
 # `passwordSecretRef` ({name, key}) refers to the password for the address, if another Secret contains it.
 mysql:
   # mysql://user:password@host:3306/database
@@ -53,6 +53,13 @@ elasticsearch:
   urlSecretRef: {name: chat-elasticsearch, key: url}
   passwordSecretRef: {}
   tls: {mode: Verify, caSecretRef: {}}
+# For files. Empty name: uploads are refused.
+s3:
+  # https://ACCESS_KEY:SECRET_KEY@host/bucket?region=eu-central-1. The bucket must exist. Without keys, the cloud role of the pod
+  # is used.
+  urlSecretRef: {name: "", key: url}
+  passwordSecretRef: {}
+  tls: {mode: Verify, caSecretRef: {}}
 
 api:
   # Ignored while autoscaling is set.
@@ -71,6 +78,8 @@ api:
   # For each user, for the POST requests of each user, for each key, and for all users of an application together. Bursts can be
   # twice as large.
   rateLimit: {enabled: true, requestsPerSecond: 100, createsPerSecond: 50, keyRequestsPerSecond: 5000, usersRequestsPerSecond: 5000}
+  # Limits of uploads: the size of a file, up to 1 GiB, and its media types: ["image/*", application/pdf]. Empty: all types.
+  files: {maxBytes: 26214400, types: []}
   # Number of proxies in front of the API that add the client's address to X-Forwarded-For. Empty: 1 with an Ingress or
   # HTTPRoute, otherwise 0.
   trustedProxies:
@@ -129,7 +138,7 @@ networkPolicy:
   metricsFrom: []
   # Ports that the pods can connect to: those of the servers' pods or hosts, not of Services, and 443 for webhooks. A trace
   # collector needs 4318 too.
-  egressPorts: [443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379]
+  egressPorts: [443, 3306, 5671, 5672, 6379, 8333, 9000, 9200, 15671, 15672, 26379]
 
 monitoring:
   # Lets the Prometheus Operator find the pods' metrics. Set the labels by which your Prometheus selects PodMonitors.

@@ -24,13 +24,13 @@ mod schedule;
 mod status;
 mod workers;
 
-pub use api::{Api, ApiAutoscaling, Auth, AuthMode, RateLimit};
+pub use api::{Api, ApiAutoscaling, Auth, AuthMode, Files, RateLimit};
 pub use application::{
     ApplicationIdentity, ApplicationRateLimit, ChatApplication, ChatApplicationSpec,
     ChatApplicationStatus, DeletionPolicy, Quota,
 };
 pub use backends::{
-    Elasticsearch, Mysql, Numbering, NumberingMode, Rabbitmq, Redis, SecretKey, Tls, TlsMode,
+    Elasticsearch, Mysql, Numbering, NumberingMode, Rabbitmq, Redis, S3, SecretKey, Tls, TlsMode,
 };
 pub use exposure::{
     Exposure, ExposureType, HttpRoute, Ingress, Monitoring, NetworkPolicy, ParentReference,
@@ -180,6 +180,9 @@ pub struct ChatSystemSpec {
     pub rabbitmq: Rabbitmq,
     /// Elasticsearch 8 or 9.
     pub elasticsearch: Elasticsearch,
+    /// S3 or a compatible server, for files. Absent: uploads are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3: Option<S3>,
     /// The HTTP API.
     #[serde(default)]
     pub api: Api,

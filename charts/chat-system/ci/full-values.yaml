@@ -19,7 +19,11 @@ redis:
 rabbitmq:
   urlSecretRef: {name: rabbitmq-default-user, key: ""}
   managementURLSecretRef: {name: rabbitmq-default-user, key: ""}
+s3:
+  urlSecretRef: {name: bucket, key: ""}
+  tls: {mode: Verify, caSecretRef: {name: authorities, key: s3.crt}}
 api:
+  files: {maxBytes: 1073741824, types: ["image/*", application/pdf]}
   autoscaling: {minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 60}
   auth: {adminKeySecretRef: {name: admin, key: key}, signingKeySecretRef: {name: signing, key: key}}
   rateLimit: {enabled: false}

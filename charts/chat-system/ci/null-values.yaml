@@ -1,6 +1,6 @@
 # Values that are empty by default can also be null.
 mysql: {migrationURLSecretRef: null, tls: {caSecretRef: null}}
-api: {autoscaling: null, auth: {adminKeySecretRef: null}, env: null, corsOrigins: null}
+api: {autoscaling: null, auth: {adminKeySecretRef: null}, env: null, corsOrigins: null, files: {types: null}}
 workers: {messages: {resources: null, env: null}}
 webhookNetworks: null
 commonLabels: null

@@ -3,5 +3,6 @@ mysql: {migrationURLSecretRef: {name: chat-mysql, key: migrationUrl}, tls: {mode
 redis: {tls: {mode: Plaintext}}
 rabbitmq: {tls: {mode: Plaintext}}
 elasticsearch: {tls: {mode: Plaintext}}
+s3: {urlSecretRef: {name: chat-s3}, tls: {mode: Plaintext}}
 api: {auth: {adminKeySecretRef: {name: chat-admin, key: key}}, rateLimit: {enabled: false}}
 exposure: {type: Ingress, host: localhost}

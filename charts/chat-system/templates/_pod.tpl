@@ -120,7 +120,7 @@ spec:
           # The Secret need not have all of these keys.
           optional: true
           items:
-            {{- range concat (list "port" "username" "database" "vhost") (empty .password | ternary (list "password") list) }}
+            {{- range concat (list "port" "username" "database" "vhost" "bucket") (empty .password | ternary (list "password") list) }}
             - {key: {{ . }}, path: {{ $path }}/{{ . }}}
             {{- end }}
       {{- end }}
@@ -183,6 +183,11 @@ Secret, `path` is a directory with the parts of a URL.
 {{- $all = append $all (dict "variable" "CHAT_REDIS_URL_FILE" "path" "redis-url" "ref" $values.redis.urlSecretRef "password" $values.redis.passwordSecretRef) }}
 {{- $all = append $all (dict "variable" "CHAT_RABBITMQ_URL_FILE" "path" "rabbitmq-url" "ref" $values.rabbitmq.urlSecretRef) }}
 {{- $all = append $all (dict "variable" "CHAT_ELASTICSEARCH_URL_FILE" "path" "elasticsearch-url" "ref" $values.elasticsearch.urlSecretRef "password" $values.elasticsearch.passwordSecretRef) }}
+{{- $servers := list "mysql" "redis" "rabbitmq" "elasticsearch" }}
+{{- if and $values.s3.urlSecretRef.name (has .component (list "api" "reconcile" "audit")) }}
+{{- $servers = append $servers "s3" }}
+{{- $all = append $all (dict "variable" "CHAT_S3_URL_FILE" "path" "s3-url" "ref" $values.s3.urlSecretRef "password" $values.s3.passwordSecretRef) }}
+{{- end }}
 {{- if and (eq .component "api") $values.api.auth.adminKeySecretRef }}
 {{- $all = append $all (dict "variable" "CHAT_ADMIN_KEY_FILE" "path" "admin-key" "ref" $values.api.auth.adminKeySecretRef) }}
 {{- end }}
@@ -193,7 +198,7 @@ Secret, `path` is a directory with the parts of a URL.
 {{- if eq .component "worker-messages" }}
 {{- $all = append $all (dict "variable" "CHAT_RABBITMQ_MANAGEMENT_URL_FILE" "path" "rabbitmq-management-url" "ref" $values.rabbitmq.managementURLSecretRef) }}
 {{- end }}
-{{- range $server := list "mysql" "redis" "rabbitmq" "elasticsearch" }}
+{{- range $server := $servers }}
 {{- with (index $values $server).tls.caSecretRef }}
 {{- $all = append $all (dict "variable" (printf "CHAT_%s_CA_FILE" (upper $server)) "path" (printf "%s-ca.pem" $server) "ref" .) }}
 {{- end }}

@@ -21,6 +21,10 @@ CHAT_PATH_PREFIX: {{ quote . }}
 {{- with .Values.api.corsOrigins }}
 CHAT_CORS_ORIGINS: {{ join "," . | quote }}
 {{- end }}
+CHAT_MAX_FILE_BYTES: {{ int64 .Values.api.files.maxBytes | quote }}
+{{- with .Values.api.files.types }}
+CHAT_FILE_TYPES: {{ join "," . | quote }}
+{{- end }}
 {{- with .Values.webhookNetworks }}
 CHAT_WEBHOOK_NETWORKS: {{ join "," . | quote }}
 {{- end }}
@@ -30,6 +34,9 @@ CHAT_LOG: {{ .Values.logLevel | lower | quote }}
 {{- if eq (index $.Values $server).tls.mode "Plaintext" }}
 {{- $insecure = append $insecure $server }}
 {{- end }}
+{{- end }}
+{{- if and .Values.s3.urlSecretRef.name (eq .Values.s3.tls.mode "Plaintext") }}
+{{- $insecure = append $insecure "s3" }}
 {{- end }}
 {{- /* The chart has no TLS value for the trace collector, so the scheme of its address decides. */}}
 {{- range list .Values.podTemplate .Values.api .Values.workers.chats .Values.workers.messages .Values.workers.indexing .Values.workers.webhooks }}

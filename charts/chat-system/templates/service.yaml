@@ -16,11 +16,21 @@ spec:
 {{- with .Values.exposure }}
 {{- if eq .type "Ingress" }}
 {{- $hosts := prepend (.additionalHosts | default list) .host | uniq }}
+{{- $annotations := dict }}
+{{- if $.Values.s3.urlSecretRef.name }}
+{{- /*
+Lets uploads pass ingress-nginx: ten minutes, and the size of a file in addition to its default of 1 MiB. With buffering, it would
+write each body to its disk before the API has checked the credentials.
+*/}}
+{{- range $name, $value := dict "body-size" (add $.Values.api.files.maxBytes 1048576) "request-buffering" "off" "read-timeout" 600 "send-timeout" 600 }}
+{{- $_ := set $annotations (printf "nginx.ingress.kubernetes.io/proxy-%s" $name) (toString $value) }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  {{- include "chat-system.metadata" (merge (dict "annotations" .ingress.annotations) $context) | nindent 2 }}
+  {{- include "chat-system.metadata" (merge (dict "annotations" (merge dict (.ingress.annotations | default dict) $annotations)) $context) | nindent 2 }}
 spec:
   {{- with .ingress.className }}
   ingressClassName: {{ . }}

@@ -46,6 +46,7 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
         ("CHAT_AUTH_MODE", "keys".to_owned()),
         ("CHAT_TRUSTED_PROXIES", trusted_proxies(spec).to_string()),
         ("CHAT_PAGE", switch(spec.api.page)),
+        ("CHAT_MAX_FILE_BYTES", spec.api.files.max_bytes.to_string()),
         ("CHAT_RATE_LIMIT", rate_limit(&spec.api.rate_limit)),
         (
             "CHAT_EXPECTED_REPLICAS",
@@ -60,6 +61,7 @@ fn settings(spec: &ChatSystemSpec) -> BTreeMap<String, String> {
             spec.exposure.path.clone().unwrap_or_default(),
         ),
         ("CHAT_CORS_ORIGINS", spec.api.cors_origins.join(",")),
+        ("CHAT_FILE_TYPES", spec.api.files.types.join(",")),
         ("CHAT_WEBHOOK_NETWORKS", spec.webhook_networks.join(",")),
     ];
     settings.extend(optional.into_iter().filter(|(_, value)| !value.is_empty()));
@@ -123,6 +125,7 @@ fn plaintext_servers(spec: &ChatSystemSpec) -> Vec<&'static str> {
     ];
     let plaintext = servers
         .into_iter()
+        .chain(spec.s3.as_ref().map(|s3| ("s3", &s3.tls)))
         .filter(|(_, tls)| tls.mode == TlsMode::Plaintext)
         .map(|(name, _)| name);
     let workers = &spec.workers;

@@ -19,6 +19,10 @@ pub(super) fn build(system: &System) -> Option<DynamicObject> {
     if let Some(path) = &exposure.path {
         rule["matches"] = json!([{ "path": { "type": "PathPrefix", "value": path } }]);
     }
+    // Not the ten minutes of an upload, which would also end streams of events.
+    if system.spec.s3.is_some() && !route.keep_gateway_timeout {
+        rule["timeouts"] = json!({ "request": "0s" });
+    }
     let mut object = DynamicObject::new("", &Kind::HTTPRoute.resource()).data(json!({
         "spec": {
             "parentRefs": route.parent_refs,

@@ -1,4 +1,4 @@
-//! The specification of the HTTP API: number of pods, authentication and rate limits.
+//! The specification of the HTTP API: number of pods, authentication, rate limits and uploads.
 
 use super::descriptions::remove_inner_descriptions;
 use super::{Placement, SecretKey, reserved};
@@ -33,6 +33,9 @@ pub struct Api {
     /// Requests per second.
     #[serde(default)]
     pub rate_limit: RateLimit,
+    /// Limits of uploads, which need spec.s3.
+    #[serde(default)]
+    pub files: Files,
     /// Number of proxies in front of the API that append to X-Forwarded-For. 0: the header is ignored. Absent: 1
     /// with an Ingress or HTTPRoute, otherwise 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,6 +70,7 @@ impl Default for Api {
             autoscaling: None,
             auth: Auth::default(),
             rate_limit: RateLimit::default(),
+            files: Files::default(),
             trusted_proxies: None,
             page: false,
             cors_origins: Vec::new(),
@@ -134,6 +138,31 @@ pub struct Auth {
 pub enum AuthMode {
     #[default]
     Keys,
+}
+
+/// Limits of uploads.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Files {
+    /// Maximum size of a file.
+    #[schemars(range(min = 1, max = 1_073_741_824))]
+    pub max_bytes: i64,
+    /// Media types that may be uploaded, such as image/* or application/pdf. Empty: all.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 64),
+        inner(length(max = 255), regex(pattern = r"^[a-z]+/(\*|[-a-z0-9.+_]+)$"))
+    )]
+    pub types: Vec<String>,
+}
+
+impl Default for Files {
+    fn default() -> Self {
+        Self {
+            max_bytes: 25 << 20,
+            types: Vec::new(),
+        }
+    }
 }
 
 /// Requests per second; bursts can be twice as large.

@@ -98,6 +98,20 @@ pub struct Elasticsearch {
     pub tls: Tls,
 }
 
+/// The bucket for files. It must exist.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct S3 {
+    /// Address with keys and bucket: https://ACCESS_KEY:SECRET_KEY@host/bucket?region=eu-central-1. Without keys, the cloud role of the pod is used. Instead of the key url, the Secret can have the keys host, port, username, password and bucket.
+    pub url_secret_ref: SecretKey,
+    /// Secret key for the address in urlSecretRef, if another Secret contains it. Not percent-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_secret_ref: Option<SecretKey>,
+    /// Encryption of the connection.
+    #[serde(default)]
+    pub tls: Tls,
+}
+
 /// A key of a Secret in the namespace of the ChatSystem.
 #[derive(
     JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash,

@@ -111,6 +111,9 @@ pub struct HttpRoute {
     /// The Gateways it attaches to.
     #[schemars(length(min = 1, max = 8))]
     pub parent_refs: Vec<ParentReference>,
+    /// With spec.s3, the route turns off the timeout for requests, because an upload can take ten minutes. If true, it does not: for gateways that refuse routes with timeouts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_gateway_timeout: bool,
 }
 
 /// A Gateway, or one of its listeners.
@@ -167,9 +170,12 @@ fn enabled() -> bool {
     true
 }
 
-/// The usual ports of the servers, of RabbitMQ's management API and of Redis Sentinel.
+/// The usual ports of the servers, of RabbitMQ's management API and of Redis Sentinel. 8333 is
+/// S3 of SeaweedFS, 9000 of MinIO.
 fn egress_ports() -> Vec<i32> {
-    vec![443, 3306, 5671, 5672, 6379, 9200, 15671, 15672, 26379]
+    vec![
+        443, 3306, 5671, 5672, 6379, 8333, 9000, 9200, 15671, 15672, 26379,
+    ]
 }
 
 /// Metrics collection.

@@ -8,7 +8,7 @@ use serde_json::json;
 
 /// The settings that the operator sets, and the field that each is derived from. Users cannot set
 /// them.
-pub const OPERATOR_SETTINGS: [(&str, &str); 29] = [
+pub const OPERATOR_SETTINGS: [(&str, &str); 33] = [
     ("CHAT_LISTEN", "the Service"),
     ("CHAT_ADMIN_LISTEN", "the probes"),
     ("CHAT_MYSQL_URL", "spec.mysql.urlSecretRef"),
@@ -26,6 +26,8 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 29] = [
         "CHAT_ELASTICSEARCH_CA_FILE",
         "spec.elasticsearch.tls.caSecretRef",
     ),
+    ("CHAT_S3_URL", "spec.s3.urlSecretRef"),
+    ("CHAT_S3_CA_FILE", "spec.s3.tls.caSecretRef"),
     ("CHAT_TLS_INSECURE", "the tls.mode of each server"),
     ("CHAT_KEY_PREFIX", "spec.dataPrefix"),
     ("CHAT_NUMBERING", "spec.numbering.mode"),
@@ -40,6 +42,8 @@ pub const OPERATOR_SETTINGS: [(&str, &str); 29] = [
     ("CHAT_PATH_PREFIX", "spec.exposure.path"),
     ("CHAT_PAGE", "spec.api.page"),
     ("CHAT_CORS_ORIGINS", "spec.api.corsOrigins"),
+    ("CHAT_MAX_FILE_BYTES", "spec.api.files.maxBytes"),
+    ("CHAT_FILE_TYPES", "spec.api.files.types"),
     ("CHAT_WEBHOOK_NETWORKS", "spec.webhookNetworks"),
     ("CHAT_RATE_LIMIT", "spec.api.rateLimit"),
     (

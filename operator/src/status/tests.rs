@@ -650,6 +650,7 @@ fn the_url_is_https_with_an_http_route_unless_its_listener_is_named_http_or_web(
         let resource = resource(|spec| {
             spec.exposure.type_ = ExposureType::HTTPRoute;
             spec.exposure.http_route = Some(HttpRoute {
+                keep_gateway_timeout: false,
                 parent_refs: vec![gateway],
             });
         });

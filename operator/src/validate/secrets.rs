@@ -86,6 +86,7 @@ impl Reference<'_> {
 }
 
 pub(super) fn references(spec: &ChatSystemSpec) -> Vec<Reference<'_>> {
+    let s3 = spec.s3.as_ref();
     let urls = [
         ("mysql.urlSecretRef", Some(&spec.mysql.url_secret_ref)),
         (
@@ -102,6 +103,7 @@ pub(super) fn references(spec: &ChatSystemSpec) -> Vec<Reference<'_>> {
             "elasticsearch.urlSecretRef",
             Some(&spec.elasticsearch.url_secret_ref),
         ),
+        ("s3.urlSecretRef", s3.map(|s3| &s3.url_secret_ref)),
     ];
     let others = [
         ("mysql.passwordSecretRef", &spec.mysql.password_secret_ref),
@@ -130,9 +132,16 @@ pub(super) fn references(spec: &ChatSystemSpec) -> Vec<Reference<'_>> {
             &spec.api.auth.signing_key_secret_ref,
         ),
     ];
+    let of_s3 = s3.into_iter().flat_map(|s3| {
+        [
+            ("s3.passwordSecretRef", &s3.password_secret_ref),
+            ("s3.tls.caSecretRef", &s3.tls.ca_secret_ref),
+        ]
+    });
     let urls = urls.into_iter().map(|(field, key)| (field, key, true));
     let others = others
         .into_iter()
+        .chain(of_s3)
         .map(|(field, key)| (field, key.as_ref(), false));
     urls.chain(others)
         .filter_map(|(field, key, is_url)| {

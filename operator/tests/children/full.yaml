@@ -36,12 +36,14 @@ data:
   CHAT_AUTH_MODE: keys
   CHAT_CORS_ORIGINS: https://app.example.com
   CHAT_EXPECTED_REPLICAS: "10"
+  CHAT_FILE_TYPES: image/*,application/pdf
   CHAT_JOURNAL: "on"
   CHAT_JOURNAL_MAX_AGE_SECONDS: "90000"
   CHAT_JOURNAL_MAX_BYTES: "2147483648"
   CHAT_KEY_PREFIX: chat
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
+  CHAT_MAX_FILE_BYTES: "52428800"
   CHAT_NUMBERING: redis
   CHAT_PAGE: "on"
   CHAT_PARTITIONS: "8"
@@ -92,6 +94,10 @@ spec:
     - port: 5672
       protocol: TCP
     - port: 6379
+      protocol: TCP
+    - port: 8333
+      protocol: TCP
+    - port: 9000
       protocol: TCP
     - port: 9200
       protocol: TCP
@@ -320,7 +326,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: a855018d
+        chatsystem.io/settings-checksum: 4a0061c4
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-chats
@@ -491,7 +497,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: a855018d
+        chatsystem.io/settings-checksum: 4a0061c4
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-messages
@@ -669,7 +675,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: a855018d
+        chatsystem.io/settings-checksum: 4a0061c4
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-indexing
@@ -840,7 +846,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: a855018d
+        chatsystem.io/settings-checksum: 4a0061c4
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: worker-webhooks
@@ -1011,7 +1017,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: a855018d
+        chatsystem.io/settings-checksum: 4a0061c4
         example.com/owner: messaging
       labels:
         app.kubernetes.io/component: api
@@ -1045,6 +1051,8 @@ spec:
           value: /etc/chatsystem/secrets/rabbitmq-url
         - name: CHAT_ELASTICSEARCH_URL_FILE
           value: /etc/chatsystem/secrets/elasticsearch-url
+        - name: CHAT_S3_URL_FILE
+          value: /etc/chatsystem/secrets/s3-url
         - name: CHAT_ADMIN_KEY_FILE
           value: /etc/chatsystem/secrets/admin-key
         - name: CHAT_SIGNING_KEY_FILE
@@ -1154,6 +1162,11 @@ spec:
               - key: url
                 path: elasticsearch-url
               name: acme-elasticsearch
+          - secret:
+              items:
+              - key: url
+                path: s3-url
+              name: acme-s3
           - secret:
               items:
               - key: key
@@ -1346,6 +1359,10 @@ metadata:
   annotations:
     cert-manager.io/cluster-issuer: letsencrypt
     example.com/owner: messaging
+    nginx.ingress.kubernetes.io/proxy-body-size: "53477376"
+    nginx.ingress.kubernetes.io/proxy-read-timeout: "600"
+    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
+    nginx.ingress.kubernetes.io/proxy-send-timeout: "600"
   labels:
     app.kubernetes.io/component: api
     app.kubernetes.io/instance: acme
@@ -1440,6 +1457,8 @@ spec:
               value: /etc/chatsystem/secrets/rabbitmq-url
             - name: CHAT_ELASTICSEARCH_URL_FILE
               value: /etc/chatsystem/secrets/elasticsearch-url
+            - name: CHAT_S3_URL_FILE
+              value: /etc/chatsystem/secrets/s3-url
             - name: CHAT_MYSQL_CA_FILE
               value: /etc/chatsystem/secrets/mysql-ca.pem
             - name: CHAT_LOG_FORMAT
@@ -1521,6 +1540,11 @@ spec:
                   name: acme-elasticsearch
               - secret:
                   items:
+                  - key: url
+                    path: s3-url
+                  name: acme-s3
+              - secret:
+                  items:
                   - key: ca.crt
                     path: mysql-ca.pem
                   name: acme-ca
@@ -1589,6 +1613,8 @@ spec:
               value: /etc/chatsystem/secrets/rabbitmq-url
             - name: CHAT_ELASTICSEARCH_URL_FILE
               value: /etc/chatsystem/secrets/elasticsearch-url
+            - name: CHAT_S3_URL_FILE
+              value: /etc/chatsystem/secrets/s3-url
             - name: CHAT_MYSQL_CA_FILE
               value: /etc/chatsystem/secrets/mysql-ca.pem
             - name: CHAT_LOG_FORMAT
@@ -1668,6 +1694,11 @@ spec:
                   - key: url
                     path: elasticsearch-url
                   name: acme-elasticsearch
+              - secret:
+                  items:
+                  - key: url
+                    path: s3-url
+                  name: acme-s3
               - secret:
                   items:
                   - key: ca.crt

@@ -33,6 +33,7 @@ data:
   CHAT_KEY_PREFIX: chat
   CHAT_LISTEN: 0.0.0.0:8080
   CHAT_LOG: info
+  CHAT_MAX_FILE_BYTES: "26214400"
   CHAT_NUMBERING: redis
   CHAT_PAGE: "off"
   CHAT_PARTITIONS: "8"
@@ -75,6 +76,10 @@ spec:
     - port: 5672
       protocol: TCP
     - port: 6379
+      protocol: TCP
+    - port: 8333
+      protocol: TCP
+    - port: 9000
       protocol: TCP
     - port: 9200
       protocol: TCP
@@ -255,7 +260,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 7ec5057c
+        chatsystem.io/settings-checksum: fd98230b
       labels:
         app.kubernetes.io/component: worker-chats
         app.kubernetes.io/instance: acme
@@ -390,7 +395,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 7ec5057c
+        chatsystem.io/settings-checksum: fd98230b
       labels:
         app.kubernetes.io/component: worker-messages
         app.kubernetes.io/instance: acme
@@ -532,7 +537,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 7ec5057c
+        chatsystem.io/settings-checksum: fd98230b
       labels:
         app.kubernetes.io/component: worker-indexing
         app.kubernetes.io/instance: acme
@@ -667,7 +672,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 7ec5057c
+        chatsystem.io/settings-checksum: fd98230b
       labels:
         app.kubernetes.io/component: worker-webhooks
         app.kubernetes.io/instance: acme
@@ -802,7 +807,7 @@ spec:
   template:
     metadata:
       annotations:
-        chatsystem.io/settings-checksum: 7ec5057c
+        chatsystem.io/settings-checksum: fd98230b
       labels:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: acme

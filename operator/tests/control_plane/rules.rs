@@ -174,10 +174,10 @@ fn rules() -> Vec<Rule> {
             bounds(4),
         ));
     }
-    for server in ["mysql", "redis", "rabbitmq", "elasticsearch"] {
+    for server in ["mysql", "redis", "rabbitmq", "elasticsearch", "s3"] {
         let tls = |mode: &str| {
             let tls = json!({ "mode": mode, "caSecretRef": { "name": "ca" } });
-            spec(json!({ server: { "tls": tls } }))
+            spec(json!({ server: { "urlSecretRef": secret, "tls": tls } }))
         };
         let message = "caSecretRef requires mode Verify";
         let field = format!("spec.{server}.tls.caSecretRef");

@@ -107,7 +107,10 @@ fn every_child_and_every_template_has_the_common_labels_and_annotations() {
     let with_route = full(|spec| {
         spec.exposure.type_ = ExposureType::HTTPRoute;
         let parent_refs = Vec::new();
-        spec.exposure.http_route = Some(HttpRoute { parent_refs });
+        spec.exposure.http_route = Some(HttpRoute {
+            parent_refs,
+            keep_gateway_timeout: false,
+        });
     });
     let mut kinds = BTreeSet::new();
     for object in [full(|_| ()).documents(), with_route.documents()].concat() {
@@ -591,6 +594,7 @@ fn a_system_has_an_ingress_or_an_http_route_or_neither() {
             namespace: Some("gateways".to_owned()),
             section_name: None,
         }],
+        keep_gateway_timeout: false,
     };
     let (ingress, route) = exposed(ExposureType::HTTPRoute, Some(route));
     assert!(!ingress);
@@ -602,6 +606,7 @@ fn a_system_has_an_ingress_or_an_http_route_or_neither() {
         "rules": [{
             "matches": [{ "path": { "type": "PathPrefix", "value": "/chat" } }],
             "backendRefs": [{ "name": "acme-api", "port": 80 }],
+            "timeouts": { "request": "0s" },
         }],
     });
     assert_eq!(route["spec"], expected);

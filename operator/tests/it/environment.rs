@@ -26,6 +26,7 @@ fn secret_value(name: &str, key: &str, plaintext: bool) -> &'static str {
         ("acme-rabbitmq", "managementUrl", true) => "http://chat:canary@rabbitmq:15672",
         ("acme-elasticsearch", "url", false) => "https://chat:canary@search:9200",
         ("acme-elasticsearch", "url", true) => "http://chat:canary@search:9200",
+        ("acme-s3", "url", _) => "https://chat:canary@s3/files",
         ("acme-ca", "ca.crt", _) => "-----BEGIN CERTIFICATE-----\n",
         ("acme-admin", "key", _) => "canary-canary-canary,canary-canary-canary-2",
         ("acme-signing-key", "key", _) => "canary-canary-canary-canary-canary",
@@ -259,6 +260,15 @@ fn a_secret_is_mounted_only_where_it_is_needed() {
         let management = has("https://chat:canary@rabbitmq:15671");
         let is_reader = component == Component::Worker(Role::Messages);
         assert_eq!(management, is_reader, "{component:?}");
+        let has_files = matches!(
+            component,
+            Component::Api | Component::Reconcile | Component::Audit
+        );
+        assert_eq!(
+            has("https://chat:canary@s3/files"),
+            has_files,
+            "{component:?}"
+        );
         let migration = has("mysql://migrate:canary@mysql/chat");
         assert_eq!(migration, component == Component::Migrate, "{component:?}");
         assert_eq!(

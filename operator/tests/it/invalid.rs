@@ -211,7 +211,7 @@ fn a_password_that_is_not_percent_encoded_is_reported_with_its_field() {
         facts.url_problems = [("url".to_owned(), problem), ("key".to_owned(), problem)].into();
     }
     let found = invalid_fields(&with_secrets(secrets), |_| ());
-    assert_eq!(found.len(), 4, "{found:?}");
+    assert_eq!(found.len(), 5, "{found:?}");
     let expected = InvalidField {
         reason: Reason::AddressInvalid,
         field: "spec.mysql.urlSecretRef".to_owned(),
@@ -227,5 +227,5 @@ fn all_invalid_fields_are_reported_at_once() {
     });
     let fields: Vec<_> = found.iter().map(|invalid| invalid.field.as_str()).collect();
     assert_eq!(fields[0], "spec.exposure.host");
-    assert_eq!(fields.len(), 1 + 9, "{fields:?}");
+    assert_eq!(fields.len(), 1 + 10, "{fields:?}");
 }

@@ -5,6 +5,7 @@
 mod children;
 mod definition;
 mod environment;
+mod files;
 mod invalid;
 mod mutated;
 mod other_operators;

@@ -32,6 +32,7 @@ pub(crate) fn secrets() -> Vec<(&'static str, SecretFacts)> {
         ("acme-redis", &["url"]),
         ("acme-rabbitmq", &["url", "managementUrl"]),
         ("acme-elasticsearch", &["url"]),
+        ("acme-s3", &["url"]),
         ("acme-ca", &["ca.crt"]),
         ("acme-admin", &["key"]),
         ("acme-signing-key", &["key"]),

@@ -39,8 +39,9 @@ impl<'a> File<'a> {
     }
 }
 
-/// The files of a component. Only the API gets the admin key and the signing key, and only
-/// the workers for messages the address of RabbitMQ's management API.
+/// The files of a component. Only the API gets the admin key and the signing key, only the
+/// workers for messages the address of RabbitMQ's management API, and only the API and the CronJobs
+/// that of S3.
 fn files(system: &System, component: Component) -> Vec<File<'_>> {
     let spec = &system.spec;
     let mysql = match component {
@@ -48,7 +49,7 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
         _ => spec.mysql.account(),
     };
     let (redis, search) = (&spec.redis, &spec.elasticsearch);
-    let addresses = [
+    let mut addresses = vec![
         ("CHAT_MYSQL_URL", "mysql-url", mysql),
         (
             "CHAT_REDIS_URL",
@@ -66,7 +67,7 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
             (&search.url_secret_ref, search.password_secret_ref.as_ref()),
         ),
     ];
-    let authorities = [
+    let mut authorities = vec![
         ("CHAT_MYSQL_CA_FILE", "mysql-ca.pem", &spec.mysql.tls),
         ("CHAT_REDIS_CA_FILE", "redis-ca.pem", &spec.redis.tls),
         (
@@ -80,6 +81,13 @@ fn files(system: &System, component: Component) -> Vec<File<'_>> {
             &spec.elasticsearch.tls,
         ),
     ];
+    if let (Some(s3), Component::Api | Component::Reconcile | Component::Audit) =
+        (&spec.s3, component)
+    {
+        let account = (&s3.url_secret_ref, s3.password_secret_ref.as_ref());
+        addresses.push(("CHAT_S3_URL", "s3-url", account));
+        authorities.push(("CHAT_S3_CA_FILE", "s3-ca.pem", &s3.tls));
+    }
     let auth = &spec.api.auth;
     let component_secrets = match component {
         Component::Api => vec![
