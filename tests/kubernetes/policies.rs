@@ -38,6 +38,8 @@ async fn pods_reach_only_what_their_network_policies_allow() {
     foreign.wait_for(&api, 8080, Allowed).await;
     foreign.wait_for(&api, 8081, Denied).await;
     foreign.wait_for(&ingress, 8000, Allowed).await;
+    let s3 = address("--selector=app.kubernetes.io/component=s3");
+    foreign.wait_for(&s3, 18333, Denied).await;
 
     let labels = json!({
         "app.kubernetes.io/name": "chatsystem",
@@ -48,6 +50,7 @@ async fn pods_reach_only_what_their_network_policies_allow() {
     system_pod
         .wait_for("chat-mysql.chat.svc", 3306, Allowed)
         .await;
+    system_pod.wait_for("chat-s3.chat.svc", 8333, Allowed).await;
     system_pod.wait_for(&ingress, 8000, Denied).await;
 
     let labels = json!({
