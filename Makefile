@@ -89,7 +89,7 @@ faults: $(if $(filter dev,$(PROFILE)),programs) ## replicated servers fail under
 	$(if $(filter dev,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p api -p worker --features $(CLUSTER))
 	tests/scripts/offline/is-possible
 	tests/scripts/offline/install-missing nft:nftables ip:iproute2
-	tests/scripts/offline/fetch trixie sid elasticsearch s3 > /dev/null
+	tests/scripts/offline/fetch trixie sid elasticsearch > /dev/null
 	target=$$(realpath -m $${CARGO_TARGET_DIR:-target}); \
 	E2E_PROGRAMS=$$target/$(subst dev,debug,$(PROFILE)) FAULTS_DIR=$$target/faults/$(PROFILE) FAULTS_MINUTES=$(MINUTES) \
 		FAULTS_SEED=$(SEED) FAULTS_RATE=$(RATE) FAULTS_JOURNAL=$(JOURNAL) FAULTS_ONLY=$(ONLY) FAULTS_ROUND=$(ROUND) \
