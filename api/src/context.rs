@@ -53,8 +53,8 @@ pub(crate) struct RequestRecord {
     pub(crate) permit: Option<Permit>,
     /// For the memory of the body, and of what is parsed from it.
     pub(crate) body_permit: Option<Permit>,
- /// Replaces `REQUEST_TIMEOUT`.
- pub(crate) timeout: Option<Duration>,
+    /// Replaces `REQUEST_TIMEOUT`.
+    pub(crate) timeout: Option<Duration>,
 }
 
 impl RequestContext {

@@ -39,7 +39,9 @@ pub(crate) fn layer(origins: &[String]) -> Option<CorsLayer> {
                 .map(HeaderName::from_static)
                 .into_iter()
                 .chain([
-                    header::CONTENT_DISPOSITION, header::CONTENT_RANGE, header::ETAG,
+                    header::CONTENT_DISPOSITION,
+                    header::CONTENT_RANGE,
+                    header::ETAG,
                     header::LINK,
                     header::LOCATION,
                     header::RETRY_AFTER,

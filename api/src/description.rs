@@ -39,11 +39,13 @@ pub(crate) enum Credentials {
     AdminKey,
     ApplicationKey,
     UserToken,
- /// Everyone who has the URL.
- SignedUrl }
+    /// Everyone who has the URL.
+    SignedUrl,
+}
 
 pub(crate) struct BodyDescription {
-    pub(crate) name: &'static str,pub(crate) media_type: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) media_type: &'static str,
     pub(crate) schema: RefOr<Schema>,
     pub(crate) is_required: bool,
 }

@@ -62,6 +62,8 @@ struct AffectedObject {
     number: Option<Number>,
     id: Option<Uid>,
     cause: Option<GapCause>,
+    /// Of a file, in bytes.
+    size: Option<u64>,
 }
 
 impl HttpProblem {
@@ -87,6 +89,18 @@ impl HttpProblem {
             ProblemType::NotFound,
             "the object does not exist, or you have no access to it",
         )
+    }
+
+    pub(crate) fn range_not_satisfiable(size: u64) -> Self {
+        let detail = format!("the file has {size} bytes; send a range that begins within them");
+        let object = AffectedObject {
+            size: Some(size),
+            ..AffectedObject::default()
+        };
+        Self {
+            object: Some(Box::new(object)),
+            ..Self::new(ProblemType::RangeNotSatisfiable, detail)
+        }
     }
 
     pub(crate) fn unauthenticated() -> Self {
@@ -158,6 +172,10 @@ impl HttpProblem {
         );
         if let Some(seconds) = self.retry_after_s {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        if let Some(size) = object.size {
+            let range = HeaderValue::try_from(format!("bytes */{size}"));
+            headers.insert(header::CONTENT_RANGE, range.expect("it is visible ASCII"));
         }
         if self.problem_type == ProblemType::Unauthenticated {
             headers.insert(
@@ -273,7 +291,7 @@ impl From<Error> for HttpProblem {
                 let object = AffectedObject {
                     number,
                     id: uid,
-                    cause: None,
+                    ..AffectedObject::default()
                 };
                 let detail =
                     "query this number later, or repeat the request with the same Idempotency-Key";

@@ -156,16 +156,31 @@ async fn supervise(api: &ApiState, context: &RequestContext) -> HttpProblem {
             }
         }
     };
-    let timeout = || context.record(|record| record.timeout).unwrap_or(REQUEST_TIMEOUT);
- // Boxed, because it is large, and few requests get here.
- let mut checking = Box::pin(checking);
- // An extractor may raise the timeout meanwhile.
- while context.started.elapsed() < timeout() {
-   if let Ok(refusal) = timeout_at(context.started + timeout(), &mut checking).await { return refusal; }
- }
- let late = format!("the server has not finished within {} seconds", timeout().as_secs());
- if context.method.is_safe() { return HttpProblem::new(ProblemType::Timeout, format!("{late}; try again later")); }
- HttpProblem::new(ProblemType::OutcomeUnknown, format!("{late}; check whether the request was carried out")).retry_after_s(1)
+    let timeout = || {
+        context
+            .record(|record| record.timeout)
+            .unwrap_or(REQUEST_TIMEOUT)
+    };
+    // Boxed, because it is large, and few requests get here.
+    let mut checking = Box::pin(checking);
+    // An extractor may raise the timeout meanwhile.
+    while context.started.elapsed() < timeout() {
+        if let Ok(refusal) = timeout_at(context.started + timeout(), &mut checking).await {
+            return refusal;
+        }
+    }
+    let late = format!(
+        "the server has not finished within {} seconds",
+        timeout().as_secs()
+    );
+    if context.method.is_safe() {
+        return HttpProblem::new(ProblemType::Timeout, format!("{late}; try again later"));
+    }
+    HttpProblem::new(
+        ProblemType::OutcomeUnknown,
+        format!("{late}; check whether the request was carried out"),
+    )
+    .retry_after_s(1)
 }
 
 /// `serve` has a higher limit, beyond which the response has no body.

@@ -9,12 +9,12 @@ macro_rules! routes {
     };
 }
 
-mod downloads;
-mod files;
 mod administration;
 mod applications;
 mod chats;
+mod downloads;
 mod events;
+mod files;
 mod inbox;
 mod members;
 mod messages;
@@ -76,7 +76,9 @@ pub(crate) fn all() -> Vec<Route> {
         applications::routes(),
         chats::routes(),
         messages::routes(),
-        reactions::routes(),files::routes(), downloads::routes(),
+        reactions::routes(),
+        files::routes(),
+        downloads::routes(),
         search::routes(),
         members::routes(),
         profiles::routes(),

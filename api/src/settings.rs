@@ -1,8 +1,8 @@
 //! The settings that the HTTP API needs.
 
-use model::{UploadLimits, Network};
 use model::rates::Rates;
 use model::user_tokens::SigningKeys;
+use model::{Network, UploadLimits};
 use process::settings::{Auth, InvalidSettings, Serving, Switch, Webhooks};
 
 #[derive(Clone, Debug)]
@@ -18,7 +18,8 @@ pub struct ApiSettings {
     pub cors_origins: Vec<String>,
     pub max_connections: u32,
     /// The maximum number of streams and waiting polls.
-    pub max_streams: u32,pub uploads: UploadLimits,
+    pub max_streams: u32,
+    pub uploads: UploadLimits,
     /// Internal networks that webhooks may reach.
     pub webhook_networks: Vec<Network>,
     /// Whether `/` is a web page on which people use the chat. The programs have different
@@ -41,7 +42,11 @@ impl ApiSettings {
             path_prefix: serving.path_prefix.clone(),
             cors_origins: serving.cors_origins.clone(),
             max_connections: serving.max_connections,
-            max_streams: serving.max_streams,uploads: UploadLimits { max_bytes: serving.max_file_bytes, media_types: serving.file_types.clone() },
+            max_streams: serving.max_streams,
+            uploads: UploadLimits {
+                max_bytes: serving.max_file_bytes,
+                media_types: serving.file_types.clone(),
+            },
             webhook_networks: webhooks.networks.clone(),
             page: page == Switch::On,
         })

@@ -40,7 +40,9 @@ pub(crate) struct Pools {
     pub(crate) body_bytes: Pool,
     pub(crate) response_bytes: Pool,
     pub(crate) streams: Pool,
-    pub(crate) deliveries: Pool,pub(crate) upload_parts: Pool, pub(crate) downloads: Pool,
+    pub(crate) deliveries: Pool,
+    pub(crate) upload_parts: Pool,
+    pub(crate) downloads: Pool,
 }
 
 impl ApiState {
@@ -57,7 +59,9 @@ impl ApiState {
             body_bytes: Pool::new(PoolKind::BodyBytes, 32 * MIB),
             response_bytes: response_bytes.with_max_per_user(RESPONSE_BYTES_PER_USER),
             streams: streams.with_max_per_user(STREAMS_PER_USER),
-            deliveries: Pool::new(PoolKind::Deliveries, 64),upload_parts: Pool::new(PoolKind::UploadParts, 48).with_max_per_user(4), downloads: Pool::new(PoolKind::Downloads, 256).with_max_per_user(64),
+            deliveries: Pool::new(PoolKind::Deliveries, 64),
+            upload_parts: Pool::new(PoolKind::UploadParts, 48).with_max_per_user(4),
+            downloads: Pool::new(PoolKind::Downloads, 256).with_max_per_user(64),
         };
         Self {
             ops,

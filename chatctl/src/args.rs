@@ -253,7 +253,7 @@ pub(crate) enum AppCommand {
         #[arg(long, value_name = "N")]
         users: Option<u64>,
     },
-    /// Set how long the application given by --token keeps messages; older ones are removed for good.
+    /// Set after how many days the messages of the application in --token are removed for good.
     #[command(after_help = "Example:\n  chatctl app set-retention --days 90")]
     SetRetention {
         /// Counted from when a message was accepted [default: until it is deleted]
@@ -607,8 +607,8 @@ pub(crate) struct ExportTarget {
     /// The file to write; `-` is standard output.
     #[arg(default_value = "-")]
     pub(crate) file: String,
-    /// The folder for the files of messages [default: FILE.files; for standard output, they are left
-    /// out]
+    /// The folder for the files of messages [default: FILE.files; for standard output, they are
+    /// left out]
     #[arg(long, value_name = "FOLDER")]
     pub(crate) files: Option<PathBuf>,
 }

@@ -7,8 +7,8 @@
 mod calls;
 mod retry;
 
-use bytes::{Bytes};
 use crate::error::{Error, Refusal, Result};
+use bytes::Bytes;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue, RETRY_AFTER};
 use reqwest::{Method, StatusCode, Url, redirect};
 use retry::{Retries, RetryReason};
@@ -36,8 +36,8 @@ pub(crate) struct Request {
     pub(crate) path: Vec<String>,
     pub(crate) query: Vec<(&'static str, String)>,
     pub(crate) body: Option<Json>,
- /// The body of an upload.
- pub(crate) file: Option<Bytes>,
+    /// The body of an upload.
+    pub(crate) file: Option<Bytes>,
     pub(crate) idempotency_key: Option<String>,
     /// Asks the server to wait until the object is stored, for at most this many seconds.
     pub(crate) wait_seconds: Option<u8>,
@@ -147,8 +147,10 @@ impl Client {
         if let Some(body) = &request.body {
             builder = builder.json(body);
         }
-        if let Some(file) = &request.file { builder = builder.body(file.clone()).timeout(FILE_TIMEOUT); }
- let response = builder.send().await?;
+        if let Some(file) = &request.file {
+            builder = builder.body(file.clone()).timeout(FILE_TIMEOUT);
+        }
+        let response = builder.send().await?;
         let (status, headers) = (response.status(), response.headers().clone());
         Ok((status, headers, response.bytes().await?.to_vec()))
     }
@@ -210,7 +212,7 @@ impl Request {
         let has_idempotent_method =
             [Method::GET, Method::PUT, Method::DELETE].contains(&self.method);
         // The server removes a file that was uploaded in vain.
- has_idempotent_method || self.idempotency_key.is_some() || self.file.is_some()
+        has_idempotent_method || self.idempotency_key.is_some() || self.file.is_some()
     }
 }
 

@@ -301,10 +301,22 @@ pub(crate) fn message(painter: &Painter, message: &Message) -> String {
         push_indented(&mut text, &painter.faint(&json(metadata)));
     }
     for file in &message.files {
-   let details = escape_line(&format!("{}, {}, {}", file.media_type, count(file.size, "byte"), file.url));
-   push_indented(&mut text, &format!("file {}  {}", escape_line(&file.name), painter.faint(&details)));
- }
-if !message.reactions.is_empty() {
+        let details = escape_line(&format!(
+            "{}, {}, {}",
+            file.media_type,
+            count(file.size, "byte"),
+            file.url
+        ));
+        push_indented(
+            &mut text,
+            &format!(
+                "file {}  {}",
+                escape_line(&file.name),
+                painter.faint(&details)
+            ),
+        );
+    }
+    if !message.reactions.is_empty() {
         let counts = message
             .reactions
             .iter()

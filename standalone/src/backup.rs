@@ -3,12 +3,12 @@
 //!
 //! The index is not copied: it is rebuilt from the database.
 
-use std::time::{Duration, Instant};
-use ops::files::{upkeep};
-use adapters::directory::{FileDirectory};
-use adapters::{sql, database_file};
+use adapters::directory::FileDirectory;
+use adapters::{database_file, sql};
 use anyhow::{Context, Result, bail};
+use ops::files::upkeep;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -25,15 +25,23 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
     adapters::backup(&data_dir, file)
         .await
         .with_context(|| format!("cannot copy {from} to {to}"))?;
-    let (files, copies) = (FileDirectory::path_beside(&database), FileDirectory::path_beside(file));
+    let (files, copies) = (
+        FileDirectory::path_beside(&database),
+        FileDirectory::path_beside(file),
+    );
     let needed = sql::files_of(file).await?;
     let mut text = format!("Copied {from} to {to}.\n");
     if !needed.is_empty() {
-        let (source, target) = (FileDirectory::new(files), FileDirectory::new(copies.clone()));
+        let (source, target) = (
+            FileDirectory::new(files),
+            FileDirectory::new(copies.clone()),
+        );
         let mut logged = Instant::now();
-        let mut progress = |done| if logged.elapsed() >= PROGRESS_INTERVAL {
-            logged = Instant::now();
-            let _ = process::print(&format!("{done} of {} files\n", needed.len()));
+        let mut progress = |done| {
+            if logged.elapsed() >= PROGRESS_INTERVAL {
+                logged = Instant::now();
+                let _ = process::print(&format!("{done} of {} files\n", needed.len()));
+            }
         };
         let missing = match upkeep::copy(&needed, &source, &target, &mut progress).await {
             Ok(missing) => missing,
@@ -43,12 +51,19 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
                 bail!("cannot copy the files to {}: {error}", copies.display());
             }
         };
-        text += &format!("Copied {} files to {}; restore that directory as files beside chat.db.\n", needed.len() - missing, copies.display());
+        text += &format!(
+            "Copied {} files to {}; restore that directory as files beside chat.db.\n",
+            needed.len() - missing,
+            copies.display()
+        );
         if missing > 0 {
-            text += &format!("{missing} files were deleted during the backup; it has their messages without them.\n");
+            text += &format!(
+                "{missing} files were deleted during the backup; it has their messages without them.\n"
+            );
         }
     }
-    Ok(text + "To restore it, save it as chat.db in an empty directory, and start chat-standalone with\n\
+    Ok(text
+        + "To restore it, save it as chat.db in an empty directory, and start chat-standalone with\n\
          --data-dir set to that directory. The index is rebuilt while the chat serves requests. New\n\
          numbers start far above those in the copy, so that no number is used twice.\n")
 }

@@ -87,13 +87,13 @@ mod tests {
         let (user, expires_at) = (User::parse("ada").unwrap(), Millis::new(5_000));
         let token = signing_keys(dir.path())
             .unwrap()
-            .issue("APP", &user, Issuer::Anyone, expires_at)
+            .issue("APP", &user, Issuer::Anyone, Millis::new(0), expires_at)
             .unwrap();
         let user_after_restart =
             signing_keys(dir.path())
                 .unwrap()
                 .verify(&token, "APP", None, Millis::new(0));
-        assert_eq!(user_after_restart, Ok((user, None)));
+        assert_eq!(user_after_restart.unwrap().user, user);
         std::fs::write(dir.path().join(SIGNING_KEY), "incomplete").unwrap();
         let keys = signing_keys(dir.path()).unwrap();
         assert!(keys.verify(&token, "APP", None, Millis::new(0)).is_err());

@@ -11,6 +11,8 @@ const TICKS_A_SECOND: f64 = 100.0;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Memory {
     pub(crate) resident_mb: f64,
+    /// The highest `resident_mb` so far.
+    pub(crate) peak_mb: f64,
     /// Without file-backed pages, which the kernel can drop at any time.
     pub(crate) anonymous_mb: f64,
 }
@@ -25,6 +27,7 @@ pub(crate) fn memory(process: u32) -> Result<Memory> {
     };
     Ok(Memory {
         resident_mb: megabytes("VmRSS:")?,
+        peak_mb: megabytes("VmHWM:")?,
         anonymous_mb: megabytes("RssAnon:")?,
     })
 }

@@ -12,6 +12,7 @@ mod baseline;
 mod connection;
 mod drain;
 mod event_stream;
+mod files;
 mod footprint;
 mod growth;
 mod isolation;
@@ -82,6 +83,8 @@ enum Part {
     Live,
     /// The latency of one application beside another one that sends all that it can.
     Isolation,
+    /// 100 uploads at once, and downloads.
+    Files,
     /// Large inboxes, chats with many members, and many reactions at once.
     Users,
 }
@@ -175,6 +178,7 @@ async fn measure(quick: bool, only: &[Part]) -> Result<()> {
             Part::Accept => compare(data.path(), &workload, &mut results).await?,
             Part::Growth => growth::measure(data.path(), &workload, &mut results).await?,
             Part::Live => live::measure(data.path(), &workload, &mut results).await?,
+            Part::Files => files::measure_standalone(data.path(), &workload, &mut results).await?,
             Part::Users => users::measure_standalone(data.path(), &workload, &mut results).await?,
             Part::Isolation => isolation::measure(data.path(), &workload, &mut results).await?,
         }

@@ -29,6 +29,7 @@ use crate::{Workload, users};
 use anyhow::Result;
 use clap::ValueEnum;
 use std::time::Instant;
+use testkit::cluster::Role;
 
 #[derive(clap::Args)]
 pub(crate) struct StackArgs {
@@ -51,6 +52,8 @@ enum Part {
     Backlog,
     /// A worker on a full queue, compared with a loop that only inserts.
     Drain,
+    /// 100 uploads at once.
+    Files,
     /// Folding the ledger into counts.
     Fold,
     /// Lists, reads, inserts and searches in a small and a large system.
@@ -94,6 +97,14 @@ pub(crate) async fn measure(args: StackArgs) -> Result<()> {
                 crate::machine::raise_file_limit()?;
                 let system = system::System::start(users::SETTINGS).await?;
                 users::measure(system.api()?, &workload, &mut results).await?;
+                versions::versions(&system).await
+            }
+            Part::Files => {
+                let system = system::System::start(users::SETTINGS).await?;
+                let api = system
+                    .cluster
+                    .process_id(system.cluster.members(&[Role::Api])[0]);
+                crate::files::measure_uploads(system.api()?, api, &workload, &mut results).await?;
                 versions::versions(&system).await
             }
             Part::Workers => partitions::measure_workers(&workload, &mut results).await?,

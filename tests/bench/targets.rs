@@ -16,6 +16,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
         live(results, 5.0, 25.0),
         isolation(results),
         users(results),
+        files(results),
     ];
     parts.into_iter().flatten().collect()
 }
@@ -67,6 +68,23 @@ pub(crate) fn users(results: &Results) -> Vec<Row> {
         results
             .row("beside reactions p99")
             .at_most(3.0 * alone + 50.0),
+    ]
+}
+
+pub(crate) fn files(results: &Results) -> Vec<Row> {
+    let row = |name, title| results.row(name).titled(title);
+    let alone = results.median("beside no uploads p99");
+    vec![
+        row("uploads", "100 uploads of 25 MiB at once"),
+        row("uploads memory", "memory that they add").at_most(100.0),
+        results.row("beside no uploads p99"),
+        results
+            .row("beside uploads p99")
+            .at_most(3.0 * alone + 50.0),
+        results
+            .compare("download p50", "ServeFile p50")
+            .titled("a download of 25 MiB, beside ServeFile")
+            .at_most(1.5),
     ]
 }
 

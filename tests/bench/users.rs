@@ -156,7 +156,7 @@ async fn measure_reactions(
 }
 
 /// 200 requests in a second: messages and pages in turn.
-async fn measure_other(other: &Application) -> Result<Measurement> {
+pub(crate) async fn measure_other(other: &Application) -> Result<Measurement> {
     let page = get_with(
         &format!("{}/chats/1/messages?limit=20", other.path),
         &other.key,

@@ -64,6 +64,7 @@ impl System {
             rabbitmq: rabbitmq.url(),
             management: rabbitmq.management_url(),
             elasticsearch: search.address(ELASTICSEARCH),
+            s3: None,
         };
         let shared = [
             ("CHAT_JOURNAL", settings.journal()),

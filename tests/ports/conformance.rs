@@ -7,6 +7,9 @@
 pub(crate) mod application_cache;
 pub(crate) mod applications;
 pub(crate) mod changes;
+pub(crate) mod erasures;
+pub(crate) mod file_store;
+pub(crate) mod files;
 pub(crate) mod fixture;
 pub(crate) mod gaps;
 pub(crate) mod inbox;
@@ -18,6 +21,7 @@ mod promises;
 pub(crate) mod queue;
 pub(crate) mod reactions;
 pub(crate) mod reader;
+pub(crate) mod retention;
 pub(crate) mod search;
 pub(crate) mod sequences;
 pub(crate) mod upkeep;

@@ -94,7 +94,8 @@ fn chat(app: AppId, number: u64) -> ChatKey {
 }
 
 fn create_chat(key: ChatKey) -> Command {
-    Command::CreateChat(CreateChat {retention_days: None,
+    Command::CreateChat(CreateChat {
+        retention_days: None,
         key,
         uid: Uid::from_digest(clock::random_bytes()),
         fingerprint: None,

@@ -33,6 +33,13 @@ async fn a_cluster_continues_with_the_keys_numbers_and_members_of_a_single_proce
         call.json(body).send().await.expect(201)
     };
     let first = send(&client, "first").await.location();
+    let (with_file, _) = client
+        .send_file(
+            &client.create_chat_in(&created.location()).await,
+            "a",
+            "bytes",
+        )
+        .await;
     let read = async |client: &Client| {
         let mut bodies = Vec::new();
         for path in [
@@ -56,7 +63,7 @@ async fn a_cluster_continues_with_the_keys_numbers_and_members_of_a_single_proce
     let stale = "INSERT INTO feeds (app_id, last) VALUES (1, 1)";
     cluster.change_database(stale).await;
     let output = cluster.run(&copy).await;
-    assert!(output.contains("1 applications and 1 messages"), "{output}");
+    assert!(output.contains("1 applications and 2 messages"), "{output}");
     let (code, _, log) = cluster.exit_code_of(&copy, &[]).await;
     assert!(
         code != Some(0) && log.contains("has applications already"),
@@ -65,6 +72,7 @@ async fn a_cluster_continues_with_the_keys_numbers_and_members_of_a_single_proce
 
     let client = client.at(&cluster.addresses());
     assert_eq!(read(&client).await, before);
+    assert_eq!(client.download_from(&with_file).await, b"bytes");
     assert_eq!(send(&client, "first").await.number(), 1);
     assert_eq!(send(&client, "second").await.number(), 2);
     let layout = [("CHAT_INDEX_SHARDS", "3"), ("CHAT_INDEX_REPLICAS", "2")];

@@ -159,7 +159,7 @@ const ALL_ROLES: [Role; 5] = [
 
 /// Stops all programs, restores the copy, runs `command` if there is one, and starts them again.
 /// Returns once the journal was replayed.
-async fn restore(cluster: &mut Cluster, client: &Client, command: &[&str]) -> Client {
+pub(crate) async fn restore(cluster: &mut Cluster, client: &Client, command: &[&str]) -> Client {
     let all = cluster.members(&ALL_ROLES);
     cluster.stop_members(&all).await;
     cluster.restore_database().await;

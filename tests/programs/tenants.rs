@@ -191,8 +191,12 @@ async fn attempt(client: &Client, (method, template): &Operation<'_>, at: Target
         .replace("{message_number}", &at.message.to_string())
         .replace("{key_id}", at.key_id)
         .replace("{webhook_id}", at.key_id)
+        .replace("{file_id}", "019b7ca9-9a02-7d15-b3c8-5e1f07a94d26")
         .replace("{user}", "ada")
         .replace("{emoji}", "%F0%9F%91%8D?user=ada");
+    if template.ends_with("/files") {
+        path += "?name=a";
+    }
     if template.ends_with("/search") {
         path += &format!("?query={}", at.word);
     }

@@ -34,7 +34,7 @@ async fn revoke(admin: &Client, application: &str, key: &str) {
 }
 
 /// Sends a request whose body arrives after `meanwhile`. That begins when the server asks for it.
-async fn send_slowly(
+pub(crate) async fn send_slowly(
     system: &System,
     (method, path, key): (Method, &str, &str),
     body: &'static str,

@@ -1,6 +1,6 @@
 //! Authentication and authorization.
 
-use crate::operations::operations;
+use crate::operations::{Operation, operations};
 use crate::system::{ADMIN_KEY, System, start_system, with_keys};
 use api::ApiSettings;
 use http::Method;
@@ -21,7 +21,7 @@ async fn every_route_refuses_requests_without_a_valid_credential() {
     let system = System::with(with_keys()).await;
     let (token, _) = create_application(&system).await;
     let body = json!({ "application_token": token, "chat_number": 1, "content": "x" });
-    for operation in operations() {
+    for operation in operations().filter(Operation::needs_credential) {
         let call = || system.call(operation.method.clone(), &operation.path(&token));
         let invalid = ["Bearer wrong", "Basic Zm9vOmJhcg==", "Bearer"];
         let invalid = invalid.map(|header| call().header("authorization", header));

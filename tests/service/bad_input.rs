@@ -267,7 +267,10 @@ async fn unknown_and_repeated_parameters_are_refused() {
 async fn every_route_that_changes_something_refuses_an_unknown_field() {
     let system = start_system().await;
     let chat = system.create_chat().await;
-    for operation in operations().filter(|operation| operation.method != Method::GET) {
+    // The body of an upload has no fields.
+    for operation in
+        operations().filter(|it| it.method != Method::GET && !it.template.ends_with("/files"))
+    {
         let call = system.call(operation.method.clone(), &operation.path(token_of(&chat)));
         let refused = call.json(json!({ "colour": "red" })).send().await;
         let mut errors = refused.body["errors"].as_array().into_iter().flatten();

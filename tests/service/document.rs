@@ -80,7 +80,15 @@ fn the_document_describes_all_routes() {
         "DELETE /api/v1/applications/{token}/webhooks/{webhook_id}",
         "POST /api/v1/applications/{token}/webhooks/{webhook_id}/secret",
         "POST /api/v1/applications/{token}/webhooks/{webhook_id}/test",
-        "POST /api/v1/messages",
+        "PUT /api/v1/applications/{token}/retention",
+"POST /api/v1/applications/{token}/chats/{chat_number}/files",
+"GET /api/v1/applications/{token}/chats/{chat_number}/files/{file_id}",
+"GET /api/v1/files/{file_id}",
+"DELETE /api/v1/applications/{token}/users/{user}",
+"GET /api/v1/applications/{token}/users/{user}/messages",
+"GET /api/v1/applications/{token}/users/{user}/reactions",
+"GET /api/v1/applications/{token}/users/{user}/erasure",
+"POST /api/v1/messages",
         "GET /api/v1/messages",
         "GET /api/v1/chats",
     ]
@@ -117,7 +125,7 @@ fn every_operation_describes_its_error_responses() {
 }
 
 #[test]
-fn only_responses_with_a_chat_or_message_have_an_etag() {
+fn only_responses_with_a_chat_a_message_or_a_file_have_an_etag() {
     let with_etag: BTreeSet<&str> = operations()
         .map(|operation| operation.description)
         .filter(|operation| {
@@ -130,6 +138,7 @@ fn only_responses_with_a_chat_or_message_have_an_etag() {
         "create_addressed_message",
         "create_chat",
         "create_message",
+        "download_file",
         "edit_chat",
         "edit_message",
         "show_chat",

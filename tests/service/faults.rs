@@ -101,7 +101,8 @@ async fn start_failing_system(settings: ApiSettings) -> FailingSystem {
     let fault = Arc::new(Mutex::new(Fault::None));
     let port = Arc::new(store.clone());
     let numbers = Arc::new(MemoryNumbers::new(port.clone(), 10));
-    let ports = Ports {files: Default::default(),
+    let ports = Ports {
+        files: Default::default(),
         store: port,
         application_records: Arc::new(FailingRecords {
             store: store.clone(),
@@ -156,7 +157,8 @@ impl FailingSystem {
     }
 
     async fn store_chat(&self, uid: Uid) {
-        let create = CreateChat {retention_days: None,
+        let create = CreateChat {
+            retention_days: None,
             key: self.chat,
             uid,
             fingerprint: None,
@@ -351,7 +353,9 @@ async fn a_create_that_times_out_reports_whether_it_may_be_stored() {
             ..system.ports.clone()
         });
         let tenant = ops.authenticate(&system.token, Credential::Open).await;
-        let new = NewMessage {files: Default::default(),sender: None,
+        let new = NewMessage {
+            files: Default::default(),
+            sender: None,
             content: Content::parse("x").unwrap(),
             metadata: None,
             fixed: FixedFields::default(),

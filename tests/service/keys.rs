@@ -1,6 +1,6 @@
 //! Keys that can only read, keys that expire, and how long they are listed.
 
-use crate::operations::operations;
+use crate::operations::{Operation, operations};
 use crate::system::{ADMIN_KEY, System, TIMEOUT, with_keys};
 use http::Method;
 use model::clock;
@@ -29,7 +29,7 @@ async fn a_key_that_only_reads_can_be_used_for_every_get_and_nothing_else() {
     let reader = system.with_key(created.expect(201).string("api_key"));
     let token = token_of(&path);
     let body = json!({ "application_token": token, "chat_number": 1, "content": "x" });
-    for operation in operations() {
+    for operation in operations().filter(Operation::needs_credential) {
         let call = reader.call(operation.method.clone(), &operation.path(token));
         let response = call.json(&body).send().await;
         let is_application_route = operation.template.contains("{token}");

@@ -193,6 +193,7 @@ async fn a_client_that_repeats_an_expired_token_is_the_only_one_to_be_limited() 
             token_of(&application.path),
             &user,
             issuer,
+            Millis::new(0),
             Millis::new(1_000),
         );
         application.system.with_key(&token.unwrap())

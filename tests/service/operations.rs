@@ -6,6 +6,8 @@ use std::sync::LazyLock;
 
 pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(api::document);
 
+pub(crate) const FILE_ID: &str = "019b7ca9-9a02-7d15-b3c8-5e1f07a94d26";
+
 pub(crate) struct Operation {
     pub(crate) method: Method,
     /// The path with the names of its parameters.
@@ -22,8 +24,19 @@ impl Operation {
             .replace("{message_number}", "1")
             .replace("{key_id}", "0123456789abcdef")
             .replace("{webhook_id}", "0123456789abcdef")
+            .replace("{file_id}", FILE_ID)
             .replace("{user}", "ada")
             .replace("{emoji}", "%F0%9F%91%8D")
+            + match self.description["operationId"].as_str() {
+                Some("upload_file") => "?name=a",
+                Some("download_file") => "?expires=1&signature=a",
+                _ => "",
+            }
+    }
+
+    /// False for the download of a file, whose URL is signed instead.
+    pub(crate) fn needs_credential(&self) -> bool {
+        self.description["security"] != serde_json::json!([{}])
     }
 
     /// Such as `GET /api/v1/chats`.

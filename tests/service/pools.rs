@@ -62,6 +62,8 @@ async fn no_caller_can_keep_another_one_out_of_any_pool() {
             PoolKind::Searches => searches(aggressor, victim, "page=9&query=a.a.a.a.a.a").await,
             PoolKind::Computations => searches(aggressor, victim, "query=a").await,
             PoolKind::CatchUps => old_events(aggressor, victim).await,
+            PoolKind::UploadParts => unfinished_uploads(aggressor, victim).await,
+            PoolKind::Downloads => unread_downloads(aggressor, victim).await,
             PoolKind::Webhooks => hanging_webhooks(victim).await,
         }
     }
@@ -270,6 +272,65 @@ async fn unfinished_bodies(aggressor: &Tenant<'_>, victim: &Tenant<'_>, bytes: u
     let request = || aggressor.request(Method::POST, &aggressor.messages);
     let _held = hold_until_refused(|| aggressor.unfinished(request(), bytes)).await;
     victim.send(&"😀".repeat(10_000)).await;
+}
+
+async fn unfinished_uploads(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {
+    let (files, read) = (
+        format!("{}/chats/1/files?name=a", aggressor.application),
+        Arc::new(AtomicUsize::new(0)),
+    );
+    let mut uploads = JoinSet::new();
+    for _ in 0..60 {
+        let read = read.clone();
+        let first = stream::once(async move {
+            read.fetch_add(1, Ordering::SeqCst);
+            Ok::<_, Infallible>("a")
+        });
+        uploads.spawn(
+            aggressor.begin(
+                aggressor
+                    .request(Method::POST, &files)
+                    .body(Body::from_stream(first.chain(stream::pending()))),
+            ),
+        );
+    }
+    eventually(
+        TIMEOUT,
+        async || read.load(Ordering::SeqCst),
+        |read| *read == 60,
+    )
+    .await;
+    victim
+        .client
+        .upload(&format!("{}/chats/1", victim.application), "a", "a")
+        .await
+        .expect(201);
+}
+
+async fn unread_downloads(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {
+    let upload = async |tenant: &Tenant<'_>| {
+        tenant
+            .client
+            .upload(&format!("{}/chats/1", tenant.application), "a", "a")
+            .await
+    };
+    let (large, mut kept) = (upload(aggressor).await, Vec::new());
+    // From many addresses, until one has to wait.
+    for address in 0..TOO_MANY {
+        let request = Request::get(large.string("url"))
+            .header("x-forwarded-for", format!("192.0.2.{}", address % 100));
+        let download = aggressor.begin(request.body(Body::empty()));
+        match timeout(Duration::from_secs(1), download).await {
+            Ok(response) => kept.push(response),
+            Err(_) => break,
+        }
+    }
+    assert!(kept.len() < 256, "{} were admitted", kept.len());
+    victim
+        .client
+        .get(upload(victim).await.string("url"))
+        .await
+        .expect(200);
 }
 
 async fn unread_responses(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {

@@ -18,9 +18,10 @@ const REQUESTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "create, edit and delete chats",
+        "create, edit and delete chats; set retention",
         &[
             "POST /chats {}",
+            r#"PUT /retention {"retention_days":9}"#,
             r#"PATCH CHAT {"name":"a"}"#,
             "DELETE CHAT",
         ],
@@ -43,8 +44,11 @@ const REQUESTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "edit the messages of others",
-        &[r#"PATCH CHAT/messages/2 {"content":"a"}"#],
+        "edit the messages of others, erase users",
+        &[
+            r#"PATCH CHAT/messages/2 {"content":"a"}"#,
+            "DELETE /users/zoe",
+        ],
     ),
     (
         "read all chats, profiles and inboxes",
@@ -54,6 +58,8 @@ const REQUESTS: &[(&str, &[&str])] = &[
             "GET /users/bob",
             "GET /users/bob/chats",
             "GET /users/bob/unread",
+            "GET /users/ada/messages",
+            "GET /users/ada/reactions",
         ],
     ),
     ("delete the messages of others", &["DELETE CHAT/messages/2"]),
@@ -66,8 +72,9 @@ const REQUESTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "send and react; edit and delete own messages",
+        "send, upload and react; edit and delete own messages",
         &[
+            "POST CHAT/files?name=a a",
             "PUT CHAT/messages/2/reactions/%F0%9F%91%8D?user=ada",
             "DELETE CHAT/messages/2/reactions/%F0%9F%91%8D?user=ada",
             r#"POST CHAT/messages {"content":"a"}"#,

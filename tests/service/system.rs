@@ -5,11 +5,13 @@ use adapters::memory::limiter::MemoryLimiter;
 use adapters::{Embedded, EmbeddedSettings, open_embedded};
 use api::ApiSettings;
 use axum::Router;
+use futures::StreamExt;
 use model::rates::Rates;
 use model::user_tokens::SigningKeys;
 use process::settings::Auth;
 use serde_json::json;
 use sqlx::{Connection, Executor, SqliteConnection};
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -25,7 +27,11 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const PATH_PREFIX: &str = "/team/chat";
 
 pub(crate) fn without_keys() -> ApiSettings {
-    ApiSettings {uploads: model::UploadLimits { max_bytes: 25 << 20, media_types: Vec::new() },
+    ApiSettings {
+        uploads: model::UploadLimits {
+            max_bytes: 25 << 20,
+            media_types: Vec::new(),
+        },
         auth: Auth::None,
         signing_keys: SigningKeys::new(vec!["a-signing-key".into()]),
         rates: Rates::OFF,
@@ -112,6 +118,30 @@ impl System {
     pub(crate) async fn create_application_with_key(&self) -> Response {
         let (admin, body) = (self.with_key(ADMIN_KEY), json!({ "name": "a" }));
         admin.post("/api/v1/applications", body).await.expect(201)
+    }
+
+    /// Removes what is due after this many hours, and returns the number of files that have bytes
+    /// then.
+    pub(crate) async fn files_after(&self, hours: i64) -> usize {
+        let (ports, now) = (
+            &self.embedded.worker_ports,
+            model::clock::now().plus(hours * 3_600_000 + 1),
+        );
+        ops::removal::run_pass(ports, now, TIMEOUT).await.unwrap();
+        ports.files.as_ref().unwrap().list().count().await
+    }
+
+    pub(crate) async fn rows_by_table(&self) -> BTreeMap<String, i64> {
+        let (mut conn, mut rows) = (self.connect().await, BTreeMap::new());
+        let tables =
+            sqlx::query_scalar::<_, String>("SELECT name FROM sqlite_schema WHERE type = 'table'");
+        for table in tables.fetch_all(&mut conn).await.unwrap() {
+            let count =
+                sqlx::query_scalar(sqlx::AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}")));
+            rows.insert(table, count.fetch_one(&mut conn).await.unwrap());
+        }
+        conn.close().await.unwrap();
+        rows
     }
 
     async fn connect(&self) -> SqliteConnection {

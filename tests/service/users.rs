@@ -1,7 +1,7 @@
 //! Users: what their tokens allow, and which events they get.
 
 use crate::events::EventStream;
-use crate::operations::operations;
+use crate::operations::{FILE_ID, operations};
 use crate::system::{ADMIN_KEY, System, start_system, with_keys, without_keys};
 use http::Method;
 use model::Millis;
@@ -56,11 +56,12 @@ fn event(name: &str, text: &str) -> (String, String) {
 }
 
 /// Every route that is open to users needs a reason, because a new one is closed.
-const OPEN_TO_USERS: [&str; 23] = [
+const OPEN_TO_USERS: [&str; 25] = [
     "DELETE /chats/{chat_number}/members/{user}",
     "DELETE /chats/{chat_number}/messages/{message_number}",
     "DELETE /chats/{chat_number}/messages/{message_number}/reactions/{emoji}",
     "GET /chats/{chat_number}",
+    "GET /chats/{chat_number}/files/{file_id}",
     "GET /chats/{chat_number}/gaps",
     "GET /chats/{chat_number}/members",
     "GET /chats/{chat_number}/messages",
@@ -75,6 +76,7 @@ const OPEN_TO_USERS: [&str; 23] = [
     "GET /users/{user}/chats/{chat_number}",
     "GET /users/{user}/unread",
     "PATCH /chats/{chat_number}/messages/{message_number}",
+    "POST /chats/{chat_number}/files",
     "POST /chats/{chat_number}/messages",
     "PUT /chats/{chat_number}/members/{user}",
     "PUT /chats/{chat_number}/messages/{message_number}/reactions/{emoji}",
@@ -94,6 +96,7 @@ async fn only_the_listed_routes_are_open_to_users() {
     let messages = format!("{chat}/messages");
     ada.post(&messages, text).await.expect(201);
 
+    let file = ada.upload(&chat, "a", "a").await.expect(201);
     let (mut open, mut described) = (BTreeSet::new(), BTreeSet::new());
     for operation in operations() {
         let route = operation.route();
@@ -112,7 +115,7 @@ async fn only_the_listed_routes_are_open_to_users() {
         };
         // An earlier request may have left the chat.
         join(&system, &chat, "ada").await;
-        let path = operation.path(token);
+        let path = operation.path(token).replace(FILE_ID, file.id());
         let path = path.replace("/search", "/search?query=word");
         let response = ada.call(operation.method, &path).json(body).send().await;
         assert_ne!(response.status, 401, "{route}: {response:?}");
@@ -243,9 +246,13 @@ async fn a_token_is_valid_for_one_application_also_without_keys() {
     foreign.expect_detail("belongs to another application");
     let (events, token) = (format!("{application}/events"), token_of(&application));
     let user = model::User::parse("ada").unwrap();
-    let expired = without_keys()
-        .signing_keys
-        .issue(token, &user, Issuer::Anyone, Millis::new(0));
+    let expired = without_keys().signing_keys.issue(
+        token,
+        &user,
+        Issuer::Anyone,
+        Millis::new(0),
+        Millis::new(0),
+    );
     for (token, problem) in [
         (&*expired.unwrap(), "has expired"),
         (&valid[..50], "is incomplete"),

@@ -88,7 +88,7 @@ impl Cluster {
             ("OTEL_EXPORTER_OTLP_HEADERS", collector::KEY),
             (
                 "CHAT_TLS_INSECURE",
-                "mysql,rabbitmq,redis,elasticsearch,otlp",
+                "mysql,rabbitmq,redis,elasticsearch,s3,otlp",
             ),
         ];
         let api_settings = [

@@ -240,6 +240,7 @@ fn described_faults(
     }
     match described.bodies.get(response.header("content-type")) {
         Some(schema) => faults.extend(schema.faults(&response.body)),
+        None if described.bodies.contains_key("*/*") => {}
         None => faults.push(format!(
             "{:?} is not a described media type",
             response.header("content-type")

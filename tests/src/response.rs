@@ -10,15 +10,26 @@ pub struct Response {
     /// `Null` if the body is not JSON.
     pub body: Value,
     pub text: String,
+    /// The body of a file; otherwise empty.
+    pub bytes: Vec<u8>,
 }
 
 impl Response {
-    pub fn new(status: u16, headers: HeaderMap, text: String) -> Self {
+    pub fn new(status: u16, headers: HeaderMap, body: impl Into<Vec<u8>>) -> Self {
+        let (text, bytes) = if headers.contains_key("content-disposition") {
+            (String::new(), body.into())
+        } else {
+            (
+                String::from_utf8(body.into()).expect("the body is text"),
+                Vec::new(),
+            )
+        };
         Self {
             status,
             headers,
             body: serde_json::from_str(&text).unwrap_or_default(),
             text,
+            bytes,
         }
     }
 

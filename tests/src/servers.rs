@@ -17,6 +17,8 @@ pub const REDIS: &str = "STACK_REDIS_URL";
 pub const RABBITMQ: &str = "STACK_RABBITMQ_URL";
 pub const RABBITMQ_MANAGEMENT: &str = "STACK_RABBITMQ_MANAGEMENT_URL";
 pub const ELASTICSEARCH: &str = "STACK_ELASTICSEARCH_URL";
+/// A bucket, with its keys.
+pub const S3: &str = "STACK_S3_URL";
 /// The status pages of Vitess. Only a `PrivateServer` has this address.
 pub const VITESS_STATUS: &str = "STACK_VITESS_STATUS_URL";
 /// The same servers over TLS, with certificates of the authority in `CA_FILE`.

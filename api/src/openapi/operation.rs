@@ -24,7 +24,8 @@ const PROBLEM_TYPES: [(ProblemType, bool); 24] = [
     (ProblemType::InFlight, false),
     (ProblemType::IdempotencyMismatch, false),
     (ProblemType::QuotaExceeded, false),
-    (ProblemType::PreconditionFailed, false),(ProblemType::RangeNotSatisfiable, false),
+    (ProblemType::PreconditionFailed, false),
+    (ProblemType::RangeNotSatisfiable, false),
     (ProblemType::NotYetStored, false),
     (ProblemType::Unroutable, false),
     (ProblemType::OutcomeUnknown, false),
@@ -97,7 +98,9 @@ fn security(credentials: Credentials) -> Value {
         (Credentials::ApplicationKey, "application_key"),
         (Credentials::AdminKey, "admin_key"),
     ];
-    let accepted = schemes.into_iter().filter(|(kind, _)| *kind <= credentials && credentials != Credentials::SignedUrl);
+    let accepted = schemes
+        .into_iter()
+        .filter(|(kind, _)| *kind <= credentials && credentials != Credentials::SignedUrl);
     let requirements = accepted.map(|(_, scheme)| json!({ scheme: [] }));
     requirements.chain([json!({})]).collect()
 }
@@ -135,6 +138,7 @@ fn add_problems(responses: &mut Value, route: &RouteDescription) {
 fn problem_response(status: u16, description: &str) -> Value {
     let header = match status {
         401 => Some("WWW-Authenticate"),
+        416 => Some("Content-Range"),
         409 | 429 | 503 => Some("Retry-After"),
         _ => None,
     };
@@ -179,6 +183,19 @@ pub(super) fn response_headers() -> Value {
         (
             "ETag",
             "Identifies the state of the object, for If-Match and If-None-Match.",
+        ),
+        ("Accept-Ranges", "`bytes`."),
+        (
+            "Content-Range",
+            "Which bytes these are, and the size of the file.",
+        ),
+        (
+            "Content-Disposition",
+            "Whether a browser shows or saves the file, and its name.",
+        ),
+        (
+            "Content-Security-Policy",
+            "Keeps a browser from running the file.",
         ),
         ("WWW-Authenticate", "The required kind of credential."),
     ];

@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use wire::ProblemType;
 
 /// If a body takes longer than this to arrive, the access of its caller is checked again.
-const SLOW_BODY: Duration = Duration::from_millis(100);
+pub(super) const SLOW_BODY: Duration = Duration::from_millis(100);
 
 /// The parsed body of a request.
 pub(crate) struct ParsedBody<T>(pub(crate) T);
@@ -64,7 +64,8 @@ impl<T: RequestBody> Describe for ParsedBody<T> {
     fn describe(route: &mut RouteDescription) {
         let schema = serde_json::from_value(fields::schema::<T>());
         route.body = (T::NAME != <()>::NAME).then(|| BodyDescription {
-            name: T::NAME,media_type: "application/json",
+            name: T::NAME,
+            media_type: "application/json",
             schema: schema.expect("`fields` generates a valid schema"),
             is_required: !T::CAN_BE_EMPTY,
         });
@@ -405,7 +406,8 @@ mod tests {
 
     #[test]
     fn null_is_a_change_and_an_absent_field_is_not() {
-        let expected = ChatEdit {retention_days: None,
+        let expected = ChatEdit {
+            retention_days: None,
             name: Some(None),
             metadata: None,
         };

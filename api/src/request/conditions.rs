@@ -14,7 +14,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use model::command::Origin;
 use model::error::Error;
-use model::{File, clock, FieldRevs, Fingerprint, IfMatch, MessageCounts, Rev};
+use model::{FieldRevs, File, Fingerprint, IfMatch, MessageCounts, Rev, clock};
 use ops::{ChangeOptions, MaybeStored};
 use serde::Serialize;
 use std::time::Duration;
@@ -29,8 +29,15 @@ impl From<&model::Message> for EntityTag {
         let FieldRevs { text, metadata } = message.field_revs;
         let revs = format!("{}-{}", text.get(), metadata.get());
         // The URLs of its files change, too.
- let urls = message.fixed.files.as_ref().map(|_| File::url_expiry(clock::now()));
- if message.counts == MessageCounts::default() && urls.is_none() { return Self(revs); } Self(format!("{revs}-{}", digest(&(&message.counts, urls))))
+        let urls = message
+            .fixed
+            .files
+            .as_ref()
+            .map(|_| File::url_expiry(clock::now()));
+        if message.counts == MessageCounts::default() && urls.is_none() {
+            return Self(revs);
+        }
+        Self(format!("{revs}-{}", digest(&(&message.counts, urls))))
     }
 }
 

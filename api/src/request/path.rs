@@ -5,7 +5,7 @@ use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http::request::Parts;
-use model::{Uid, Emoji, InvalidValue, Name, Number, User};
+use model::{Emoji, InvalidValue, Name, Number, Uid, User};
 use serde_json::json;
 use wire::{FieldError, ProblemType};
 
@@ -128,7 +128,9 @@ impl<S: Sync> FromRequestParts<S> for FileId {
     type Rejection = HttpProblem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpProblem> {
-        Uid::parse(&path_parameter(parts, FILE).await?).map(Self).ok_or_else(HttpProblem::not_found)
+        Uid::parse(&path_parameter(parts, FILE).await?)
+            .map(Self)
+            .ok_or_else(HttpProblem::not_found)
     }
 }
 

@@ -1,32 +1,39 @@
 //! Downloading a file by its signed URL. No file may run as a page in the origin of the API.
 
-use wire::{ProblemType};
-use model::error::{Error};
-use crate::context::{RequestContext};
-use http::request::{Parts};
-use crate::error::{HttpProblem};
-use crate::state::{ApiState};
-use std::sync::{Arc};
 use super::Route;
+use crate::context::RequestContext;
 use crate::description::{Credentials, Describe, RouteDescription};
+use crate::error::HttpProblem;
 use crate::request::path::FileId;
 use crate::request::query::{ParsedQuery, QueryString, RequestQuery, encode};
+use crate::state::ApiState;
 use admission::Requester;
 use axum::body::Body;
 use axum::extract::{FromRequestParts, State};
-use axum::response::{Response, IntoResponse};
+use axum::response::{IntoResponse, Response};
 use futures::TryStreamExt;
-use http::{StatusCode, HeaderMap, HeaderValue, header};
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use model::error::Error;
 use model::{File, FileKey, UserId, clock};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 use telemetry::metrics;
 use utoipa::ToSchema;
+use wire::ProblemType;
 
 /// Browsers show these images, and audio and video. They save everything else.
-const INLINE_IMAGES: [&str; 5] = ["image/avif", "image/gif", "image/jpeg", "image/png", "image/webp"];
+const INLINE_IMAGES: [&str; 5] = [
+    "image/avif",
+    "image/gif",
+    "image/jpeg",
+    "image/png",
+    "image/webp",
+];
 /// In case a browser shows a file as a page all the same: it has no origin, and runs no script.
-const POLICY: &str = "sandbox; default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'";
+const POLICY: &str =
+    "sandbox; default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'";
 const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn routes() -> Vec<Route> {
@@ -40,8 +47,17 @@ struct Signature {
 
 impl RequestQuery for Signature {
     fn read(query: &mut QueryString) -> Self {
-        let mut part = |name| query.required(name, "As in the `url` of the file.", "use the whole url of the file");
-        Self { expires: part("expires"), signature: part("signature") }
+        let mut part = |name| {
+            query.required(
+                name,
+                "As in the `url` of the file.",
+                "use the whole url of the file",
+            )
+        };
+        Self {
+            expires: part("expires"),
+            signature: part("signature"),
+        }
     }
 }
 
@@ -57,10 +73,20 @@ struct SignedRequest {
 impl FromRequestParts<Arc<ApiState>> for SignedRequest {
     type Rejection = HttpProblem;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Arc<ApiState>) -> Result<Self, HttpProblem> {
-        let ParsedQuery(Signature { expires, signature }) = ParsedQuery::from_request_parts(parts, api).await?;
-        let (FileId(id), context) = (FileId::from_request_parts(parts, api).await?, RequestContext::of(parts));
-        let (expires, permit) = (expires.parse().unwrap_or(0), api.pools.authentications.try_acquire(1)?);
+    async fn from_request_parts(
+        parts: &mut Parts,
+        api: &Arc<ApiState>,
+    ) -> Result<Self, HttpProblem> {
+        let ParsedQuery(Signature { expires, signature }) =
+            ParsedQuery::from_request_parts(parts, api).await?;
+        let (FileId(id), context) = (
+            FileId::from_request_parts(parts, api).await?,
+            RequestContext::of(parts),
+        );
+        let (expires, permit) = (
+            expires.parse().unwrap_or(0),
+            api.pools.authentications.try_acquire(1)?,
+        );
         let (key, file) = api.ops.signed_file(id, expires, &signature).await.map_err(|error| match error {
             Error::NotFound => HttpProblem::new(
                 ProblemType::NotFound,
@@ -72,7 +98,12 @@ impl FromRequestParts<Arc<ApiState>> for SignedRequest {
         let address = UserId::of("", &model::bucket_address(context.client).to_string());
         context.record(|record| record.tenant = Some(key.app));
         context.admit(api, Requester::of(key.app, Some(address)))?;
-        Ok(Self { key, file, expires, headers: parts.headers.clone() })
+        Ok(Self {
+            key,
+            file,
+            expires,
+            headers: parts.headers.clone(),
+        })
     }
 }
 
@@ -83,6 +114,15 @@ impl Describe for SignedRequest {
         ParsedQuery::<Signature>::describe(route);
         route.add_header("Range", "One range of bytes. Several are ignored.", None);
         route.add_problems(&[ProblemType::RangeNotSatisfiable]);
+        for name in [
+            "Accept-Ranges",
+            "Content-Disposition",
+            "Content-Security-Policy",
+            "ETag",
+        ] {
+            route.add_response_header(name, &[200, 206]);
+        }
+        route.add_response_header("Content-Range", &[206]);
     }
 }
 
@@ -105,29 +145,59 @@ struct FileBytes(Vec<u8>);
 )]
 async fn download_file(
     State(api): State<Arc<ApiState>>,
-    SignedRequest { key, file, expires, headers }: SignedRequest,
+    SignedRequest {
+        key,
+        file,
+        expires,
+        headers,
+    }: SignedRequest,
 ) -> Result<Response, HttpProblem> {
     let requested = requested_range(&headers, file.size)?;
     let range = requested.clone().unwrap_or(0..file.size);
     let permit = api.pools.downloads.acquire(TURN_TIMEOUT).await?;
-    let chunks = api.ops.download(key, range.clone()).await?.inspect_ok(move |chunk| {
-        let _held_until_the_end = &permit;
-        metrics::downloaded(chunk.len() as u64);
-    });
+    let chunks = api
+        .ops
+        .download(key, range.clone())
+        .await?
+        .inspect_ok(move |chunk| {
+            let _held_until_the_end = &permit;
+            metrics::downloaded(chunk.len() as u64);
+        });
     let chunks = chunks.inspect_err(|error| {
         metrics::file_store_error();
         tracing::warn!(%error, "a download ends early");
     });
     let (disposition, media_type) = match file.media_type.as_str() {
-        shown if INLINE_IMAGES.contains(&shown) || shown.starts_with("audio/") || shown.starts_with("video/") => ("inline", shown),
+        shown
+            if INLINE_IMAGES.contains(&shown)
+                || shown.starts_with("audio/")
+                || shown.starts_with("video/") =>
+        {
+            ("inline", shown)
+        }
         _ => ("attachment", "application/octet-stream"),
     };
     let headers = [
         (header::CONTENT_TYPE, media_type.to_owned()),
-        (header::CONTENT_LENGTH, (range.end - range.start).to_string()),
-        (header::CONTENT_DISPOSITION, format!("{disposition}; filename*=UTF-8''{}", encode(file.name.as_str()))),
+        (
+            header::CONTENT_LENGTH,
+            (range.end - range.start).to_string(),
+        ),
+        (
+            header::CONTENT_DISPOSITION,
+            format!(
+                "{disposition}; filename*=UTF-8''{}",
+                encode(file.name.as_str())
+            ),
+        ),
         (header::CONTENT_SECURITY_POLICY, POLICY.to_owned()),
-        (header::CACHE_CONTROL, format!("private, immutable, max-age={}", (expires - clock::now().get() / 1_000).max(0))),
+        (
+            header::CACHE_CONTROL,
+            format!(
+                "private, immutable, max-age={}",
+                (expires - clock::now().get() / 1_000).max(0)
+            ),
+        ),
         (header::ACCEPT_RANGES, "bytes".to_owned()),
         // Browsers continue an interrupted download only with this.
         (header::ETAG, format!("\"{}\"", file.id)),
@@ -135,20 +205,36 @@ async fn download_file(
     let mut response = (headers, Body::from_stream(chunks)).into_response();
     if requested.is_some() {
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
-        let value = HeaderValue::try_from(format!("bytes {}-{}/{}", range.start, range.end - 1, file.size));
-        response.headers_mut().insert(header::CONTENT_RANGE, value.expect("it is visible ASCII"));
+        let value = HeaderValue::try_from(format!(
+            "bytes {}-{}/{}",
+            range.start,
+            range.end - 1,
+            file.size
+        ));
+        response
+            .headers_mut()
+            .insert(header::CONTENT_RANGE, value.expect("it is visible ASCII"));
     }
     Ok(response)
 }
 
 /// `None` for the whole file. A header that is not one range of bytes is ignored (RFC 9110, 14.2).
 fn requested_range(headers: &HeaderMap, size: u64) -> Result<Option<Range<u64>>, HttpProblem> {
-    let sent = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
-    let Some(ranges) = sent.filter(|text| !text.contains(',')).and_then(|text| http_range_header::parse_range_header(text).ok()) else {
+    let sent = headers
+        .get(header::RANGE)
+        .and_then(|value| value.to_str().ok());
+    let Some(ranges) = sent
+        .filter(|text| !text.contains(','))
+        .and_then(|text| http_range_header::parse_range_header(text).ok())
+    else {
         return Ok(None);
     };
-    let range = ranges.validate(size).ok().and_then(|mut ranges| ranges.pop());
-    let outside = || HttpProblem::new(ProblemType::RangeNotSatisfiable, format!("the file has {size} bytes; send a range that begins within them"));
-    let range = range.filter(|range| *range.start() < size).ok_or_else(outside)?;
+    let range = ranges
+        .validate(size)
+        .ok()
+        .and_then(|mut ranges| ranges.pop());
+    let range = range
+        .filter(|range| *range.start() < size)
+        .ok_or_else(|| HttpProblem::range_not_satisfiable(size))?;
     Ok(Some(*range.start()..size.min(*range.end() + 1)))
 }

@@ -1,20 +1,20 @@
 //! Uploading files, and getting their URLs.
 
-use http::{StatusCode};
-use crate::error::{WHOLE_BODY, HttpProblem};
-use axum::response::{Response};
-use crate::state::{ApiState};
-use std::sync::{Arc};
-use crate::request::auth::{ChatRequest};
-use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
+use super::Route;
+use crate::error::{HttpProblem, WHOLE_BODY};
+use crate::request::auth::ChatRequest;
 use crate::request::path::{ChatNumber, FileId};
+use crate::request::query::{NoQuery, ParsedQuery, QueryString, RequestQuery};
 use crate::request::upload::FileBody;
-use crate::responses::{set_location, json};
+use crate::responses::{json, set_location};
+use crate::state::ApiState;
 use axum::extract::State;
+use axum::response::Response;
+use http::StatusCode;
 use model::FileName;
 use ops::files::FileContent;
-use super::Route;
-use wire::{ProblemType, File};
+use std::sync::Arc;
+use wire::{File, ProblemType};
 
 pub(super) fn routes() -> Vec<Route> {
     routes!("files": upload_file, show_file)
@@ -24,7 +24,11 @@ struct UploadQuery(FileName);
 
 impl RequestQuery for UploadQuery {
     fn read(query: &mut QueryString) -> Self {
-        let name = query.required("name", "The name of the file, 1 to 200 characters.", "add it to the URL: ?name=photo.jpg");
+        let name = query.required(
+            "name",
+            "The name of the file, 1 to 200 characters.",
+            "add it to the URL: ?name=photo.jpg",
+        );
         Self(FileName::parse(name).unwrap_or_else(|invalid| {
             query.refuse("name", invalid);
             FileName::from_stored(String::new())
@@ -47,17 +51,30 @@ async fn upload_file(
     ParsedQuery(UploadQuery(name)): ParsedQuery<UploadQuery>,
     mut body: FileBody,
 ) -> Result<Response, HttpProblem> {
-    api.ops.check_upload(tenant.id, tenant.actor(), chat, body.min_size()).await?;
+    api.ops
+        .check_upload(tenant.id, tenant.actor(), chat, body.min_size())
+        .await?;
     let mut next = body.next_part().await?;
     let Some((start, _)) = &next else {
-        return Err(HttpProblem::invalid_field(WHOLE_BODY, "is empty", "send the bytes of the file"));
+        return Err(HttpProblem::invalid_field(
+            WHOLE_BODY,
+            "is empty",
+            "send the bytes of the file",
+        ));
     };
     let (content, limits) = (FileContent::of(start), &api.settings.uploads);
     if !limits.allow(content.media_type) {
-        let detail = format!("the bytes of this file show the type {}; send one of {}", content.media_type, limits.media_types.join(", "));
+        let detail = format!(
+            "the bytes of this file show the type {}; send one of {}",
+            content.media_type,
+            limits.media_types.join(", ")
+        );
         return Err(HttpProblem::new(ProblemType::UnsupportedMediaType, detail));
     }
-    let mut upload = api.ops.begin_upload(tenant.id, tenant.actor(), chat, name, content).await?;
+    let mut upload = api
+        .ops
+        .begin_upload(tenant.id, tenant.actor(), chat, name, content)
+        .await?;
     while let Some((part, permit)) = next {
         upload.add(part).await?;
         drop(permit);
@@ -65,7 +82,11 @@ async fn upload_file(
     }
     let file = File::from(upload.end().await?);
     let mut response = json(StatusCode::CREATED, &file);
-    set_location(&mut response, &format!("{}/{}", tenant.uri.path(), file.id), false);
+    set_location(
+        &mut response,
+        &format!("{}/{}", tenant.uri.path(), file.id),
+        false,
+    );
     Ok(response)
 }
 

@@ -1,6 +1,5 @@
 //! Messages of a chat.
 
-use serde_json::value::{RawValue};
 use super::Route;
 use super::search;
 use crate::error::HttpProblem;
@@ -8,7 +7,7 @@ use crate::paths::BASE_PATH;
 use crate::request::auth::{ChatRequest, TenantRequest, UnauthenticatedRequest};
 use crate::request::body::{EditBody, NoBody, ParsedBody};
 use crate::request::conditions::EntityTag;
-use crate::request::fields::{array, Field, Fields, RequestBody};
+use crate::request::fields::{Field, Fields, RequestBody, array};
 use crate::request::headers::{CreateHeaders, DeleteHeaders, EditHeaders, ReadHeaders};
 use crate::request::path::{ChatNumber, MessageNumbers};
 use crate::request::prefer::WaitPreference;
@@ -18,9 +17,10 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
-use model::{Files, Uid, Content, Emoji, FixedFields, InvalidValue, Number, TenantId};
+use model::{Content, Emoji, Files, FixedFields, InvalidValue, Number, TenantId, Uid};
 use ops::{Action, MaybeStored, MessageEdit, NewMessage, SearchInput};
 use ports::Window;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,7 +57,9 @@ impl RequestBody for NewMessage {
                 .about("For imports. At most five minutes in the future, which becomes the current time.")
                 .optional("created_at"),
         };
-        if message.files.is_empty() && model::Message::would_be_empty(&message.content, message.metadata.as_ref()) {
+        if message.files.is_empty()
+            && model::Message::would_be_empty(&message.content, message.metadata.as_ref())
+        {
             let fix = "send text that can be seen, metadata or files";
             fields.refuse("content", InvalidValue::new("is empty", fix));
         }
@@ -77,7 +79,12 @@ impl Field for FileIds {
         for (place, item) in (1..).zip(items) {
             match String::from_json(item).ok().and_then(|id| Uid::parse(&id)) {
                 Some(id) if !ids.contains(&id) => ids.push(id),
-                Some(_) => return Err(InvalidValue::new(format!("item {place} repeats an id"), fix)),
+                Some(_) => {
+                    return Err(InvalidValue::new(
+                        format!("item {place} repeats an id"),
+                        fix,
+                    ));
+                }
                 None => return Err(InvalidValue::new(format!("item {place} is not an id"), fix)),
             }
         }
@@ -85,7 +92,8 @@ impl Field for FileIds {
     }
 
     fn schema() -> Value {
-        let about = "The ids of files that the sender has uploaded to this chat. Each can be sent once.";
+        let about =
+            "The ids of files that the sender has uploaded to this chat. Each can be sent once.";
         json!({ "type": "array", "maxItems": Files::MAX, "uniqueItems": true, "items": { "type": "string", "format": "uuid" }, "description": about })
     }
 }

@@ -1,6 +1,7 @@
 //! All that a user has sent: listing it, and erasing it.
 
 use super::Route;
+use crate::description::{Describe, RouteDescription};
 use crate::error::HttpProblem;
 use crate::request::auth::TenantRequest;
 use crate::request::body::NoBody;
@@ -12,7 +13,7 @@ use crate::request::query::{
 use crate::responses::{ListResponse, json, set_location};
 use crate::state::ApiState;
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::{Emoji, InvalidValue, MessageKey, Number};
 use std::sync::Arc;
@@ -132,6 +133,21 @@ async fn list_user_reactions(
     ))
 }
 
+/// A 202 with the path of the status.
+struct Begun(Response);
+
+impl IntoResponse for Begun {
+    fn into_response(self) -> Response {
+        self.0
+    }
+}
+
+impl Describe for Begun {
+    fn describe(route: &mut RouteDescription) {
+        route.add_response_header("Location", &[202]);
+    }
+}
+
 /// Erase a user.
 ///
 /// The user's tokens are refused at once. Messages, files, reactions, memberships and the profile are removed in the
@@ -148,7 +164,7 @@ async fn erase_user(
     _: NoQuery,
     _: Unconditional,
     _: NoBody,
-) -> Result<Response, HttpProblem> {
+) -> Result<Begun, HttpProblem> {
     let erasure = api.ops.erase_user(tenant.id, user).await?;
     let mut response = json(StatusCode::ACCEPTED, &Erasure::from(erasure));
     set_location(
@@ -156,7 +172,7 @@ async fn erase_user(
         &format!("{}/erasure", tenant.uri.path()),
         false,
     );
-    Ok(response)
+    Ok(Begun(response))
 }
 
 /// Show whether the erasure of a user is done.

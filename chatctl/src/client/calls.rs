@@ -1,18 +1,18 @@
 //! One function for each request to the server, named after what it does.
 
-use bytes::{Bytes};
 use super::{Client, Request, Response};
 use crate::error::{Error, Result};
+use bytes::Bytes;
 use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
-use wire::{File, ProblemType, 
+use wire::{
     Accepted, Application, ApplicationList, ApplicationWithKey, Chat, Cursor, Erasure, EventPage,
-    Json, Key, List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey, NewMessage,
-    NewUserToken, Profile, ProfileEdit, Quota, RateLimit, SearchResult, Unread, UserToken,
-    WebhookEdit,
+    File, Json, Key, List, MemberEdit, Message, MessageEdit, MessageList, NewChat, NewKey,
+    NewMessage, NewUserToken, ProblemType, Profile, ProfileEdit, Quota, RateLimit, SearchResult,
+    Unread, UserToken, WebhookEdit,
 };
 
 /// One application on one server.
@@ -297,7 +297,11 @@ impl ApplicationClient<'_> {
 
     /// With a new URL, because an export can take hours. `None` if the file was removed.
     pub(crate) async fn download(&self, chat: u64, id: &str) -> Result<Option<Bytes>> {
-        match self.client.get(self.chat_path(chat, &["files", id]), vec![]).await {
+        match self
+            .client
+            .get(self.chat_path(chat, &["files", id]), vec![])
+            .await
+        {
             Err(Error::Refused(refusal)) if refusal.is(ProblemType::NotFound) => Ok(None),
             file => self.client.download(&file?).await,
         }

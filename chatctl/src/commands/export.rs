@@ -6,13 +6,13 @@
 //! name. Reactions follow their message, and members the messages of their chat. A profile is
 //! never the first line, because that line identifies an import.
 
-use crate::import::line::{path_of, FileOfLine};
-use crate::render::{count};
 use super::read_list;
 use super::tail::complete_through;
 use crate::args::{ExportArguments, ExportTarget};
 use crate::client::{ApplicationClient, MaybeStored};
 use crate::error::{Error, Result};
+use crate::import::line::{FileOfLine, path_of};
+use crate::render::count;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use std::fs::{self, File};
@@ -20,8 +20,8 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use wire::{List, 
-    Chat, InboxEntry, Json, Member, MemberEdit, Message, NewMessage, ProblemType, Profile,
+use wire::{
+    Chat, InboxEntry, Json, List, Member, MemberEdit, Message, NewMessage, ProblemType, Profile,
     Reaction, UserReaction,
 };
 
@@ -73,13 +73,23 @@ async fn write_to(
     let mut export = Export {
         application,
         out: BufWriter::with_capacity(1 << 16, out),
-        file, folder: files.clone().or_else(|| partial.as_ref().map(|_| format!("{file}.files").into())), files_left_out: 0, bar: progress_bar(to_terminal),
+        file,
+        folder: files
+            .clone()
+            .or_else(|| partial.as_ref().map(|_| format!("{file}.files").into())),
+        files_left_out: 0,
+        bar: progress_bar(to_terminal),
         messages: 0,
     };
     let exported = write(&mut export).await;
     let exported = exported.and_then(|()| export.flush());
     export.bar.finish_and_clear();
- if export.files_left_out > 0 { eprintln!("the bytes of {} are left out; --files FOLDER saves them", count(export.files_left_out, "file")); }
+    if export.files_left_out > 0 {
+        eprintln!(
+            "the bytes of {} are left out; --files FOLDER saves them",
+            count(export.files_left_out, "file")
+        );
+    }
     let Some(partial) = partial else {
         return exported;
     };
@@ -173,7 +183,10 @@ struct MessageOfLine {
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<String>,
     #[serde(flatten)]
-    new: NewMessage, #[serde(skip_serializing_if = "Vec::is_empty")] files: Vec<FileOfLine> }
+    new: NewMessage,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<FileOfLine>,
+}
 
 impl<'a> Line<'a> {
     fn without_message(chat: &'a Chat) -> Self {
@@ -208,12 +221,21 @@ impl<'a> Line<'a> {
     }
 
     fn with_message(chat: &'a Chat, message: Message) -> Self {
-        let number = message.number; let files = Vec::from_iter(message.files.iter().map(|file| FileOfLine { id: file.id.clone(), name: file.name.clone() })); let mut new = NewMessage::from(message);
+        let number = message.number;
+        let files = Vec::from_iter(message.files.iter().map(|file| FileOfLine {
+            id: file.id.clone(),
+            name: file.name.clone(),
+        }));
+        let mut new = NewMessage::from(message);
         let author = new.author.take();
         Self::in_chat(
             chat,
             Some(MessageOfLine {
-                number, author, new, files }),
+                number,
+                author,
+                new,
+                files,
+            }),
             None,
         )
     }
@@ -223,8 +245,9 @@ struct Export<'a> {
     application: &'a ApplicationClient<'a>,
     out: BufWriter<Box<dyn Write>>,
     file: &'a str,
- /// For the files of messages.
- folder: Option<PathBuf>, files_left_out: u64,
+    /// For the files of messages.
+    folder: Option<PathBuf>,
+    files_left_out: u64,
     bar: ProgressBar,
     messages: u64,
 }
@@ -280,13 +303,22 @@ impl Export<'_> {
         };
         read_list(application, &["users", user, "chats"], &[], None, write).await?;
         let mut after = None;
- loop {
-   let List { data, next } = application.page(&["users", user, "messages"], &[("limit", PAGE.to_string())], after).await?;
-   for message in data { self.save_files(&message).await?; self.write(&OfUser::Message(message))?; }
-   let Some(next) = next else { break };
-   after = Some(next.to_string());
- }
-let write = |reaction| self.write(&OfUser::Reaction(reaction));
+        loop {
+            let List { data, next } = application
+                .page(
+                    &["users", user, "messages"],
+                    &[("limit", PAGE.to_string())],
+                    after,
+                )
+                .await?;
+            for message in data {
+                self.save_files(&message).await?;
+                self.write(&OfUser::Message(message))?;
+            }
+            let Some(next) = next else { break };
+            after = Some(next.to_string());
+        }
+        let write = |reaction| self.write(&OfUser::Reaction(reaction));
         read_list(application, &["users", user, "reactions"], &[], None, write)
             .await
             .map(drop)
@@ -325,7 +357,8 @@ let write = |reaction| self.write(&OfUser::Reaction(reaction));
                 .take_while(|message| message.number <= complete_through)
             {
                 let with_reactions = Some(message.number).filter(|_| !message.reactions.is_empty());
-                self.save_files(&message).await?;self.write(&Line::with_message(chat, message))?;
+                self.save_files(&message).await?;
+                self.write(&Line::with_message(chat, message))?;
                 if let Some(message) = with_reactions {
                     self.export_reactions(chat, message).await?;
                 }
@@ -364,8 +397,18 @@ let write = |reaction| self.write(&OfUser::Reaction(reaction));
             return Ok(());
         };
         for file in &message.files {
-            let (Some(path), Some(bytes)) = (path_of(folder, &file.id), self.application.download(message.chat_number, &file.id).await?) else {
-                self.bar.suspend(|| eprintln!("the file {} was removed during the export", file.id.escape_debug()));
+            let (Some(path), Some(bytes)) = (
+                path_of(folder, &file.id),
+                self.application
+                    .download(message.chat_number, &file.id)
+                    .await?,
+            ) else {
+                self.bar.suspend(|| {
+                    eprintln!(
+                        "the file {} was removed during the export",
+                        file.id.escape_debug()
+                    )
+                });
                 continue;
             };
             let saved = fs::create_dir_all(folder).and_then(|()| fs::write(&path, bytes));

@@ -3,7 +3,6 @@
 //! A refused line is reported, and the import continues. If the server is unavailable for longer
 //! than a request is retried, the import ends. Running the same command again continues it.
 
-use std::path::{Path};
 use crate::args::ImportArguments;
 use crate::client::ApplicationClient;
 use crate::error::{Error, Result};
@@ -20,6 +19,7 @@ use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::FuturesUnordered;
 use std::io;
+use std::path::Path;
 use tokio::sync::mpsc;
 
 pub(crate) async fn import(
@@ -28,12 +28,19 @@ pub(crate) async fn import(
     arguments: ImportArguments,
 ) -> Result<()> {
     let ImportArguments {
-        file, files, import_id, parallel } = arguments; let folder = files.unwrap_or_else(|| format!("{file}.files").into());
+        file,
+        files,
+        import_id,
+        parallel,
+    } = arguments;
+    let folder = files.unwrap_or_else(|| format!("{file}.files").into());
     let input = Input::open(&file)?;
     // Checked first, so that a wrong token or key causes one error and not one for each line.
     application.show().await?;
     let mut import = Import {
-        application, folder: &folder, keys: import_id.map(ImportKeys::new),
+        application,
+        folder: &folder,
+        keys: import_id.map(ImportKeys::new),
         scheduler: Scheduler::new(),
         report: Report::new(input.length, output.is_json()),
         requests: FuturesUnordered::new(),
@@ -71,8 +78,8 @@ pub(crate) async fn import(
 struct Import<'a> {
     application: &'a ApplicationClient<'a>,
     /// Has the files of messages.
- folder: &'a Path,
-/// Set by the input, unless the import was given an id.
+    folder: &'a Path,
+    /// Set by the input, unless the import was given an id.
     keys: Option<ImportKeys>,
     scheduler: Scheduler,
     report: Report,

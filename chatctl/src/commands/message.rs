@@ -16,7 +16,10 @@ pub(crate) async fn send(
     arguments: SendArguments,
 ) -> Result<()> {
     let SendArguments {
-        chat, content, files, author,
+        chat,
+        content,
+        files,
+        author,
         metadata,
         reply_to,
         created_at,
@@ -24,12 +27,15 @@ pub(crate) async fn send(
     } = arguments;
     let content = content.map(text_or_stdin).transpose()?.unwrap_or_default();
     let mut ids = Vec::new();
- for path in files {
-   let bytes = std::fs::read(&path).map_err(|error| Error::io(format!("--file {}", path.display()), error))?;
-   let name = path.file_name().unwrap_or_default().to_string_lossy();
-   ids.push(application.upload(chat.number, &name, bytes).await?.id);
- }
- let new = NewMessage { files: ids, author,
+    for path in files {
+        let bytes = std::fs::read(&path)
+            .map_err(|error| Error::io(format!("--file {}", path.display()), error))?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        ids.push(application.upload(chat.number, &name, bytes).await?.id);
+    }
+    let new = NewMessage {
+        files: ids,
+        author,
         metadata,
         reply_to,
         created_at,

@@ -97,7 +97,8 @@ mod tests {
     use wire::NewMessage;
 
     fn message(number: Option<u64>, content: &str) -> MessageOfLine {
-        MessageOfLine {files: Default::default(),
+        MessageOfLine {
+            files: Default::default(),
             number,
             new: NewMessage::text(content),
         }

@@ -1,12 +1,12 @@
 //! Parses one line of an import file. Structure and types are checked here, so that an error can
 //! name the field. Limits, such as lengths, are checked by the server.
 
-use std::path::{Path, PathBuf};
-use serde::{Deserialize, Serialize};
 use model::Number;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use wire::{Json, MemberEdit, NewChat, NewMessage, ProfileEdit, Reaction};
 
 /// A parsed line.
@@ -45,7 +45,9 @@ pub(crate) enum Addition {
 #[derive(Debug, PartialEq)]
 pub(crate) struct MessageOfLine {
     pub(crate) number: Option<u64>,
-    pub(crate) new: NewMessage, pub(crate) files: Vec<FileOfLine> }
+    pub(crate) new: NewMessage,
+    pub(crate) files: Vec<FileOfLine>,
+}
 
 #[derive(Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -97,8 +99,12 @@ pub(crate) fn parse(text: &[u8]) -> Result<Line, String> {
         author,
         metadata: fields.object("metadata")?,
         reply_to: fields.number("reply_to")?,
-        created_at: fields.string("created_at")?, files: Vec::new() };
- let files: Vec<FileOfLine> = fields.typed("files", r#"a list such as [{"id":"17","name":"a.png"}]"#)?.unwrap_or_default();
+        created_at: fields.string("created_at")?,
+        files: Vec::new(),
+    };
+    let files: Vec<FileOfLine> = fields
+        .typed("files", r#"a list such as [{"id":"17","name":"a.png"}]"#)?
+        .unwrap_or_default();
     fields.finish()?;
     let is_message = has_text_or_number || !files.is_empty() || new != NewMessage::text("");
     let message = is_message.then_some(MessageOfLine { number, new, files });
@@ -288,7 +294,8 @@ mod tests {
     fn a_line_with_every_field_is_parsed() {
         let line = parse(FULL.as_bytes());
         let metadata = serde_json::from_str(r#"{"lang":"en"}"#).unwrap();
-        let new = NewMessage {files: Default::default(),
+        let new = NewMessage {
+            files: Default::default(),
             content: "hi".into(),
             author: Some("Ada".into()),
             metadata: Some(metadata),
@@ -307,7 +314,8 @@ mod tests {
             Ok(Line {
                 chat,
                 addition: None,
-                message: Some(MessageOfLine {files: Default::default(),
+                message: Some(MessageOfLine {
+                    files: Default::default(),
                     number: Some(12),
                     new
                 })

@@ -6,14 +6,14 @@
 //! - A deleted message takes the place of one without text, and of one that was not imported but
 //!   has replies.
 
-use std::path::{Path};
 use super::keys::ImportKeys;
-use super::line::{path_of, Addition};
+use super::line::{Addition, path_of};
 use super::scheduler::OutgoingMessage;
 use crate::client::{ApplicationClient, MaybeStored, Response};
 use crate::error::{Error, Refusal, Result};
 use model::Content;
 use reqwest::{Method, StatusCode};
+use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use wire::Reaction;
@@ -34,10 +34,16 @@ pub(crate) struct WrittenMessage {
 /// A repeated call writes nothing new, also if an earlier one ended halfway.
 pub(crate) async fn write_message(
     application: &ApplicationClient<'_>,
-    keys: &ImportKeys, folder: &Path, outgoing: &OutgoingMessage,
+    keys: &ImportKeys,
+    folder: &Path,
+    outgoing: &OutgoingMessage,
 ) -> Result<WrittenMessage> {
     let writer = Writer {
-        application, keys, folder, outgoing };
+        application,
+        keys,
+        folder,
+        outgoing,
+    };
     writer.write().await
 }
 
@@ -111,7 +117,8 @@ async fn wait_until_stored(
 
 struct Writer<'a> {
     application: &'a ApplicationClient<'a>,
-    keys: &'a ImportKeys, folder: &'a Path,
+    keys: &'a ImportKeys,
+    folder: &'a Path,
     outgoing: &'a OutgoingMessage,
 }
 
@@ -136,7 +143,7 @@ impl Writer<'_> {
         let parts = split(&message.new.content, LONGEST_TEXT);
         new.content = parts.first().copied().unwrap_or_default().to_owned();
         new.files = self.upload_files(&mut changes).await?;
-let first = match self.create_first(&mut new, &key).await? {
+        let first = match self.create_first(&mut new, &key).await? {
             Some(created) => created,
             None => {
                 changes.push("has no text; a deleted message takes its place".to_owned());
@@ -171,12 +178,22 @@ let first = match self.create_first(&mut new, &key).await? {
             // A link could lead to any file of this machine.
             let path = path_of(self.folder, &file.id).filter(|path| !path.is_symlink());
             let Some(bytes) = path.and_then(|path| std::fs::read(path).ok()) else {
-                changes.push(format!("a file is left out, because it cannot be read in {}", self.folder.display()));
+                changes.push(format!(
+                    "a file is left out, because it cannot be read in {}",
+                    self.folder.display()
+                ));
                 continue;
             };
-            match self.application.upload(self.outgoing.chat_number, &file.name, bytes).await {
+            match self
+                .application
+                .upload(self.outgoing.chat_number, &file.name, bytes)
+                .await
+            {
                 Ok(uploaded) => ids.push(uploaded.id),
-                Err(Error::Refused(refusal)) if refusal.is_caused_by_content() || refusal.is(ProblemType::UnsupportedMediaType) => {
+                Err(Error::Refused(refusal))
+                    if refusal.is_caused_by_content()
+                        || refusal.is(ProblemType::UnsupportedMediaType) =>
+                {
                     changes.push(format!("a file is left out: {refusal}"));
                 }
                 Err(error) => return Err(error),

@@ -5,19 +5,20 @@
 //! `health_of_api` and `health_of_worker` report which servers respond. The database is asked for
 //! the id of the system in the background, and the other servers are used only once it is known.
 
-use crate::s3::{Bucket};
 use crate::elasticsearch::ElasticIndex;
 use crate::identity::Identity;
 use crate::memory::limiter::MemoryLimiter;
 use crate::rabbitmq::{RabbitQueue, RabbitSettings};
 use crate::redis::{CachedApplications, RedisLimiter, RedisNumbers, RedisServer};
+use crate::s3::Bucket;
 use crate::sql::{MysqlSettings, SqlNumbers, SqlStore, open_mysql};
 use model::SystemId;
 use model::endpoint::{Numbering, Servers};
 use model::error::Result;
 use ports::health::{Health, Probe, Required};
-use ports::{FileStore, 
-    ApplicationRecords, JournalPorts, Limiter, Numbers, Ports, Publisher, Search, WorkerPorts,
+use ports::{
+    ApplicationRecords, FileStore, JournalPorts, Limiter, Numbers, Ports, Publisher, Search,
+    WorkerPorts,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -108,14 +109,19 @@ pub fn open_cluster(servers: &Servers, settings: ClusterSettings) -> Result<Clus
         commits: store_port.clone(),
         application_records: records.clone(),
     });
-    let bucket = servers.s3.as_ref().map(|endpoint| Bucket::open(endpoint, identity.clone())).transpose()?;
- let files = bucket.map(|bucket| Arc::new(bucket) as Arc<dyn FileStore>);
-let ports = Ports {
+    let bucket = servers
+        .s3
+        .as_ref()
+        .map(|endpoint| Bucket::open(endpoint, identity.clone()))
+        .transpose()?;
+    let files = bucket.map(|bucket| Arc::new(bucket) as Arc<dyn FileStore>);
+    let ports = Ports {
         store: store_port.clone(),
         application_records: records,
         numbers: numbers.clone(),
         publisher: queue_port.clone(),
-        search: search.clone(),files: files.clone(),
+        search: search.clone(),
+        files: files.clone(),
         notifier: queue_port.clone(),
     };
     let worker_ports = WorkerPorts {
@@ -124,7 +130,10 @@ let ports = Ports {
         numbers,
         publisher: queue_port.clone(),
         subscriber: queue_port.clone(),
-        journal, search, files, notifier: queue_port,
+        journal,
+        search,
+        files,
+        notifier: queue_port,
     };
     let reading = tokio::spawn(read_system_id(store.clone()));
     Ok(Cluster {

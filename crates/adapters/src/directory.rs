@@ -1,6 +1,7 @@
 //! `FileStore` in a directory: `<application>/<id>`, each file as it was uploaded.
 //!
-//! `object_store` can use a directory too, but a crash leaves temporary files that it does not list.
+//! `object_store` can use a directory too, but a crash leaves temporary files that it does not
+//! list.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -28,8 +29,8 @@ impl FileDirectory {
         Self(root)
     }
 
-    /// The directory that belongs to a database: `files` beside `chat.db`, and `NAME.files` beside a
-    /// backup with another name.
+    /// The directory that belongs to a database: `files` beside `chat.db`, and `NAME.files` beside
+    /// a backup with another name.
     pub fn path_beside(database: &Path) -> PathBuf {
         match database.file_name() {
             Some(name) if name == "chat.db" => database.with_file_name("files"),
@@ -38,7 +39,9 @@ impl FileDirectory {
     }
 
     fn path(&self, file: FileKey) -> PathBuf {
-        self.0.join(file.app.get().to_string()).join(file.id.to_string())
+        self.0
+            .join(file.app.get().to_string())
+            .join(file.id.to_string())
     }
 }
 
@@ -47,19 +50,33 @@ impl FileStore for FileDirectory {
     async fn put(&self, file: FileKey, part: u64, bytes: Bytes) -> Result<()> {
         let path = self.path(file);
         // Without its directory, the store is away.
-        let is_away = |error| if matches!(error, Error::NotFound) { Error::unavailable("file store", "a directory is missing") } else { error };
-        blocking(move || put(&path, part, &bytes)).await.map_err(is_away)
+        let is_away = |error| {
+            if matches!(error, Error::NotFound) {
+                Error::unavailable("file store", "a directory is missing")
+            } else {
+                error
+            }
+        };
+        blocking(move || put(&path, part, &bytes))
+            .await
+            .map_err(is_away)
     }
 
-    async fn get(&self, file: FileKey, range: Range<u64>) -> Result<BoxStream<'static, Result<Bytes>>> {
+    async fn get(
+        &self,
+        file: FileKey,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes>>> {
         let path = self.path(file);
         let file = Arc::new(blocking(move || File::open(path)).await?);
         let end = range.end;
         let read = move |start: u64| {
             let file = file.clone();
             blocking(move || {
-                let mut chunk = vec![0; usize::try_from(CHUNK_BYTES.min(end - start)).expect("it is small")];
-                file.read_exact_at(&mut chunk, start).map(|()| Bytes::from(chunk))
+                let mut chunk =
+                    vec![0; usize::try_from(CHUNK_BYTES.min(end - start)).expect("it is small")];
+                file.read_exact_at(&mut chunk, start)
+                    .map(|()| Bytes::from(chunk))
             })
         };
         let starts = range.step_by(usize::try_from(CHUNK_BYTES).expect("it is small"));
@@ -79,23 +96,37 @@ impl FileStore for FileDirectory {
     fn list(&self) -> BoxStream<'static, Result<(FileKey, u64)>> {
         let root = self.0.clone();
         let listing = async move { or_default(blocking(move || list(&root)).await) };
-        stream::once(listing).map_ok(|files| stream::iter(files).map(Ok)).try_flatten().boxed()
+        stream::once(listing)
+            .map_ok(|files| stream::iter(files).map(Ok))
+            .try_flatten()
+            .boxed()
     }
 }
 
 fn put(path: &Path, part: u64, bytes: &[u8]) -> io::Result<()> {
     let directory = path.parent().expect("it is below the root");
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(directory)?;
     let disk = fs4::statvfs(directory)?;
     if disk.available_space() < RESERVED_BYTES.min(disk.total_space() / 10) + bytes.len() as u64 {
         return Err(io::Error::other("the disk is almost full"));
     }
-    let file = OpenOptions::new().write(true).create(part == 0).truncate(false).open(path)?;
+    let file = OpenOptions::new()
+        .write(true)
+        .create(part == 0)
+        .truncate(false)
+        .open(path)?;
     file.write_all_at(bytes, part * PART_BYTES as u64)?;
     file.sync_data()?;
     if part == 0 {
         // The directories of the application and of all files may be new, too.
-        for parent in directory.ancestors().take(3).filter(|parent| parent.is_dir()) {
+        for parent in directory
+            .ancestors()
+            .take(3)
+            .filter(|parent| parent.is_dir())
+        {
             File::open(parent)?.sync_all()?;
         }
     }
@@ -106,10 +137,20 @@ fn list(root: &Path) -> io::Result<Vec<(FileKey, u64)>> {
     let mut files = Vec::new();
     for directory in fs::read_dir(root)? {
         let directory = directory?;
-        let Ok(app) = directory.file_name().to_string_lossy().parse().map(AppId::from_stored) else { continue };
+        let Ok(app) = directory
+            .file_name()
+            .to_string_lossy()
+            .parse()
+            .map(AppId::from_stored)
+        else {
+            continue;
+        };
         for file in fs::read_dir(directory.path())? {
             let file = file?;
-            if let (Some(id), Ok(metadata)) = (Uid::parse(&file.file_name().to_string_lossy()), file.metadata()) {
+            if let (Some(id), Ok(metadata)) = (
+                Uid::parse(&file.file_name().to_string_lossy()),
+                file.metadata(),
+            ) {
                 files.push((FileKey { app, id }, metadata.len()));
             }
         }
@@ -118,8 +159,12 @@ fn list(root: &Path) -> io::Result<Vec<(FileKey, u64)>> {
     Ok(files)
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await.map_err(Error::internal)?;
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T> {
+    let done = tokio::task::spawn_blocking(work)
+        .await
+        .map_err(Error::internal)?;
     done.map_err(|error| match error.kind() {
         ErrorKind::NotFound => Error::NotFound,
         _ => Error::unavailable("file store", error),

@@ -1,7 +1,7 @@
 //! Opens the ports for a single process on one directory: SQLite, a queue in memory, and a tantivy
 //! index.
 
-use crate::directory::{FileDirectory};
+use crate::directory::FileDirectory;
 use crate::memory::applications::MemoryApplications;
 use crate::memory::limiter::MemoryLimiter;
 use crate::memory::notifier::MemoryNotifier;
@@ -54,13 +54,16 @@ pub async fn open_embedded(settings: &EmbeddedSettings) -> Result<Embedded> {
     let numbers: Arc<dyn Numbers> = Arc::new(MemoryNumbers::new(store_port.clone(), *number_block));
     let queue = Arc::new(queue);
     let notifier = Arc::new(MemoryNotifier::default());
-    let files: Arc<dyn FileStore> = Arc::new(FileDirectory::new(FileDirectory::path_beside(&database_file(data_dir))));
-let ports = Ports {
+    let files: Arc<dyn FileStore> = Arc::new(FileDirectory::new(FileDirectory::path_beside(
+        &database_file(data_dir),
+    )));
+    let ports = Ports {
         store: store_port.clone(),
         application_records: Arc::new(MemoryApplications::new(store_port.clone())),
         numbers: numbers.clone(),
         publisher: queue.clone(),
-        search: search.clone(),files: Some(files.clone()),
+        search: search.clone(),
+        files: Some(files.clone()),
         notifier: notifier.clone(),
     };
     let worker_ports = WorkerPorts {
@@ -69,7 +72,9 @@ let ports = Ports {
         numbers,
         publisher: Arc::new(queue.with_own_slots()),
         subscriber: queue,
-        journal: None, search, files: Some(files),
+        journal: None,
+        search,
+        files: Some(files),
         notifier,
     };
     Ok(Embedded {

@@ -13,7 +13,9 @@ use model::error::{Error, Result};
 use model::{AppId, FileKey, InvalidValue, Uid};
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::path::Path;
-use object_store::{Certificate, ClientOptions, GetOptions, ObjectStore, ObjectStoreExt, RetryConfig};
+use object_store::{
+    Certificate, ClientOptions, GetOptions, ObjectStore, ObjectStoreExt, RetryConfig,
+};
 use percent_encoding::percent_decode_str;
 use ports::{FileStore, PART_BYTES};
 use secrecy::ExposeSecret;
@@ -36,17 +38,23 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Does not connect yet. Without credentials in the URL, those of AWS's variables and roles apply.
+    /// Does not connect yet. Without credentials in the URL, those of AWS's variables and roles
+    /// apply.
     pub fn open(endpoint: &Endpoint, identity: Identity) -> Result<Self> {
         let invalid = |problem: String| {
             let fix = "write https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET?region=REGION";
             Error::invalid("CHAT_S3_URL", InvalidValue::new(problem, fix))
         };
-        let uses_tls = endpoint.uses_tls("https").map_err(|problem| Error::invalid("CHAT_S3_URL", problem))?;
-        let url = Url::parse(endpoint.url.expose_secret()).map_err(|why| invalid(format!("is not a URL: {why}")))?;
+        let uses_tls = endpoint
+            .uses_tls("https")
+            .map_err(|problem| Error::invalid("CHAT_S3_URL", problem))?;
+        let url = Url::parse(endpoint.url.expose_secret())
+            .map_err(|why| invalid(format!("is not a URL: {why}")))?;
         let bucket = url.path().trim_matches('/');
         if bucket.is_empty() || bucket.contains('/') {
-            return Err(invalid("does not have the name of one bucket as its path".to_owned()));
+            return Err(invalid(
+                "does not have the name of one bucket as its path".to_owned(),
+            ));
         }
         let mut options = ClientOptions::new()
             .with_allow_http(!uses_tls)
@@ -54,8 +62,11 @@ impl Bucket {
             .with_read_timeout(READ_TIMEOUT)
             .with_connect_timeout(CONNECT_TIMEOUT)
             .with_no_system_certificates(!uses_tls || endpoint.trust.ca_pem.is_some());
-        let authorities = Certificate::from_pem_bundle(endpoint.trust.ca_pem.as_deref().unwrap_or_default());
-        for certificate in authorities.map_err(|why| invalid(format!("has a CA file that cannot be read: {why}")))? {
+        let authorities =
+            Certificate::from_pem_bundle(endpoint.trust.ca_pem.as_deref().unwrap_or_default());
+        for certificate in authorities
+            .map_err(|why| invalid(format!("has a CA file that cannot be read: {why}")))?
+        {
             options = options.with_root_certificate(certificate);
         }
         let mut builder = match url.password() {
@@ -72,15 +83,31 @@ impl Bucket {
         }
         // Fails only if a crypto provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let retry = RetryConfig { max_retries: 3, retry_timeout: RETRY_TIME, ..RetryConfig::default() };
-        let builder = builder.with_endpoint(endpoint.address()).with_bucket_name(bucket).with_client_options(options);
-        let s3 = builder.with_retry(retry).build().map_err(|why| invalid(format!("cannot be used: {why}")))?;
+        let retry = RetryConfig {
+            max_retries: 3,
+            retry_timeout: RETRY_TIME,
+            ..RetryConfig::default()
+        };
+        let builder = builder
+            .with_endpoint(endpoint.address())
+            .with_bucket_name(bucket)
+            .with_client_options(options);
+        let s3 = builder
+            .with_retry(retry)
+            .build()
+            .map_err(|why| invalid(format!("cannot be used: {why}")))?;
         Ok(Self { s3, identity })
     }
 
     /// Paths sort like their keys, because the id of an application has a fixed length here.
     fn directory(&self, file: FileKey) -> Result<Path> {
-        Ok(format!("{}/{:019}/{}", self.identity.get()?, file.app.get(), file.id).into())
+        Ok(format!(
+            "{}/{:019}/{}",
+            self.identity.get()?,
+            file.app.get(),
+            file.id
+        )
+        .into())
     }
 
     fn object(&self, file: FileKey, part: u64) -> Result<Path> {
@@ -88,7 +115,12 @@ impl Bucket {
     }
 
     /// What one part has of these bytes.
-    async fn get_part(self, file: FileKey, part: u64, range: Range<u64>) -> Result<BoxStream<'static, Result<Bytes>>> {
+    async fn get_part(
+        self,
+        file: FileKey,
+        part: u64,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes>>> {
         let start = part * PART;
         let within = range.start.max(start) - start..range.end.min(start + PART) - start;
         let options = GetOptions::new().with_range(Some(within));
@@ -103,23 +135,45 @@ impl Bucket {
 #[async_trait]
 impl FileStore for Bucket {
     async fn put(&self, file: FileKey, part: u64, bytes: Bytes) -> Result<()> {
-        self.s3.put(&self.object(file, part)?, bytes.into()).await.map(drop).map_err(unavailable)
+        self.s3
+            .put(&self.object(file, part)?, bytes.into())
+            .await
+            .map(drop)
+            .map_err(unavailable)
     }
 
-    async fn get(&self, file: FileKey, range: Range<u64>) -> Result<BoxStream<'static, Result<Bytes>>> {
+    async fn get(
+        &self,
+        file: FileKey,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes>>> {
         let (first, end, bucket) = (range.start / PART, range.end.div_ceil(PART), self.clone());
         let get = move |part| bucket.clone().get_part(file, part, range.clone());
-        Ok(get(first).await?.chain(stream::iter(first + 1..end).then(get).try_flatten()).boxed())
+        Ok(get(first)
+            .await?
+            .chain(stream::iter(first + 1..end).then(get).try_flatten())
+            .boxed())
     }
 
     async fn remove(&self, file: FileKey) -> Result<()> {
-        let parts = self.s3.list(Some(&self.directory(file)?)).map_ok(|part| part.location);
-        self.s3.delete_stream(parts.boxed()).map_ok(drop).try_collect().await.map_err(unavailable)
+        let parts = self
+            .s3
+            .list(Some(&self.directory(file)?))
+            .map_ok(|part| part.location);
+        self.s3
+            .delete_stream(parts.boxed())
+            .map_ok(drop)
+            .try_collect()
+            .await
+            .map_err(unavailable)
     }
 
     async fn size(&self, file: FileKey) -> Result<u64> {
         let parts = self.s3.list(Some(&self.directory(file)?));
-        parts.try_fold(0, async |sum, part| Ok(sum + part.size)).await.map_err(unavailable)
+        parts
+            .try_fold(0, async |sum, part| Ok(sum + part.size))
+            .await
+            .map_err(unavailable)
     }
 
     fn list(&self) -> BoxStream<'static, Result<(FileKey, u64)>> {
@@ -127,14 +181,18 @@ impl FileStore for Bucket {
             Ok(system) => self.s3.list(Some(&system.to_string().into())),
             Err(error) => return stream::iter([Err(error)]).boxed(),
         };
-        let files = objects.try_filter_map(async |part| Ok(file_of(&part.location).map(|file| (file, part.size))));
+        let files = objects
+            .try_filter_map(async |part| Ok(file_of(&part.location).map(|file| (file, part.size))));
         files.map_err(unavailable).boxed()
     }
 }
 
 fn file_of(object: &Path) -> Option<FileKey> {
     let mut segments = object.as_ref().split('/').skip(1);
-    Some(FileKey { app: AppId::from_stored(segments.next()?.parse().ok()?), id: Uid::parse(segments.next()?)? })
+    Some(FileKey {
+        app: AppId::from_stored(segments.next()?.parse().ok()?),
+        id: Uid::parse(segments.next()?)?,
+    })
 }
 
 fn unavailable(error: object_store::Error) -> Error {

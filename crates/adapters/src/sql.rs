@@ -8,8 +8,6 @@
 //! of applications stays within one partition, because no shard detects a deadlock across shards. A
 //! subquery that has to read the same snapshot takes `app_id` from the outer query.
 
-mod file_states;
-mod files;
 mod activity;
 mod applications;
 mod bind;
@@ -22,6 +20,8 @@ mod decode;
 mod dialect;
 mod driver;
 mod erasures;
+mod file_states;
+mod files;
 mod fold;
 mod gaps;
 mod global_reader;
@@ -68,7 +68,7 @@ pub use mysql::{
 };
 pub use numbers::SqlNumbers;
 pub use restore::RaisedSequences;
-pub use sqlite::{files_of, backup, open_sqlite};
+pub use sqlite::{backup, files_of, open_sqlite};
 
 use crate::batcher::Batcher;
 use crate::identity::Identity;

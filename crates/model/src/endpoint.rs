@@ -16,8 +16,8 @@ pub struct Servers {
     /// Always set when `numbering` is `Redis`.
     pub redis: Option<Endpoint>,
     pub elasticsearch: Endpoint,
- /// The bucket for files; `None` if they are refused.
- pub s3: Option<Endpoint>,
+    /// The bucket for files; `None` if they are refused.
+    pub s3: Option<Endpoint>,
     /// The collector of traces; `None` when nothing is traced.
     pub otlp: Option<Endpoint>,
     /// The prefix of all keys in Redis and of the names of search indices.

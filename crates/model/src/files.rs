@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use std::time::Duration;
 
-/// A URL stays the same for this time, so that browsers can cache its file, and lasts twice as long.
+/// A URL stays the same for this time, so that browsers can cache its file, and lasts twice as
+/// long.
 const URL_PERIOD_S: i64 = 60 * 60;
 
 /// Identifies a file across all applications.
@@ -55,7 +56,8 @@ impl File {
 
     fn mac(&self, expires: i64) -> Hmac<Sha256> {
         let mac = Hmac::<Sha256>::new_from_slice(&self.secret);
-        mac.expect("HMAC takes keys of any length").chain_update(expires.to_be_bytes())
+        mac.expect("HMAC takes keys of any length")
+            .chain_update(expires.to_be_bytes())
     }
 }
 

@@ -4,9 +4,9 @@
 //! fingerprint of a request. Code that treats the fields one by one destructures it without `..`,
 //! so it does not compile until it handles a new field.
 
-use crate::{Files, User};
 use crate::ids::Number;
 use crate::text::Author;
+use crate::{Files, User};
 use serde::{Deserialize, Serialize};
 
 /// An absent field is not serialized, so adding one keeps the fingerprints of earlier requests.
@@ -16,7 +16,9 @@ pub struct FixedFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<Author>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub reply_to: Option<Number>,#[serde(skip_serializing_if = "Option::is_none")] pub files: Option<Files>,
+    pub reply_to: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<Files>,
 }
 
 impl FixedFields {
@@ -26,7 +28,8 @@ impl FixedFields {
     /// The fields of a stub, whose create has not arrived yet.
     pub(crate) const UNKNOWN: Self = Self {
         author: None,
-        reply_to: None, files: None,
+        reply_to: None,
+        files: None,
     };
 
     /// The fields whose bytes count against the quota.
@@ -34,7 +37,13 @@ impl FixedFields {
     pub fn texts(&self) -> [Option<&str>; Self::TEXTS] {
         let Self {
             author,
-            reply_to: _, files } = self; [author.as_ref().map(Author::as_str), files.as_ref().map(Files::as_str)]
+            reply_to: _,
+            files,
+        } = self;
+        [
+            author.as_ref().map(Author::as_str),
+            files.as_ref().map(Files::as_str),
+        ]
     }
 
     /// The author as a user.
@@ -47,7 +56,8 @@ impl FixedFields {
     pub fn without_texts(&self) -> Self {
         Self {
             author: None,
-            reply_to: self.reply_to, files: None,
+            reply_to: self.reply_to,
+            files: None,
         }
     }
 }

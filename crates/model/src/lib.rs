@@ -3,7 +3,6 @@
 //! Code that receives a `Number`, a `Content` or a `Token` does not check it again. Only `clock`
 //! reads the clock or draws random bits; elsewhere time and randomness are arguments.
 
-mod files;
 mod changes;
 pub mod clock;
 pub mod command;
@@ -11,6 +10,7 @@ pub mod endpoint;
 mod erasure;
 pub mod error;
 mod event_name;
+mod files;
 mod fixed_fields;
 mod ids;
 mod inbox;
@@ -34,13 +34,13 @@ pub mod user_tokens;
 mod users;
 mod webhooks;
 
-pub use files::{File, FileKey, Files, UploadLimits};
 pub use changes::{
     Change, ChangeKind, ChangedMember, ChangedObject, DeletedObject, EventId, LoggedChange, Signal,
     SignalKind, Subject,
 };
 pub use erasure::{Erasure, ErasureStatus};
 pub use event_name::EventName;
+pub use files::{File, FileKey, Files, UploadLimits};
 pub use fixed_fields::FixedFields;
 pub use ids::{
     AppId, ChatKey, ContentRevs, FieldRevs, Fingerprint, IfMatch, KeyId, MessageKey, Millis,
@@ -59,7 +59,9 @@ pub use pools::PoolKind;
 pub use reactions::{Emoji, MessageCounts, Reaction, ReactionKey, ReactionsOfUser};
 pub use retention::RetentionDays;
 pub use system_id::SystemId;
-pub use text::{FileName, Author, Content, ExternalKey, IdempotencyKey, Image, InvalidValue, Name, User};
+pub use text::{
+    Author, Content, ExternalKey, FileName, IdempotencyKey, Image, InvalidValue, Name, User,
+};
 pub use users::{Member, MemberEdit, Membership, Profile, ProfileEdit, Profiles, Role};
 pub use webhooks::{
     Subscription, SubscriptionEdit, Webhook, WebhookChange, WebhookSecret, WebhookState, WebhookUrl,

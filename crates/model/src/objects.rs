@@ -155,7 +155,8 @@ impl Message {
         text_bytes(editable) + text_bytes(fixed.texts())
     }
 
-    /// Whether a message with this content and metadata, and without files, would be empty. Such a message is refused.
+    /// Whether a message with this content and metadata, and without files, would be empty. Such a
+    /// message is refused.
     pub fn would_be_empty(content: &Content, metadata: Option<&Metadata>) -> bool {
         content.is_blank() && metadata.is_none_or(Metadata::is_empty)
     }

@@ -28,10 +28,10 @@ pub enum PoolKind {
     /// Readers of events that read the log or their memberships by themselves.
     CatchUps,
     /// The parts of uploads that are in memory.
- UploadParts,
- /// Files that are being sent to clients.
- Downloads,
-/// Requests to webhooks.
+    UploadParts,
+    /// Files that are being sent to clients.
+    Downloads,
+    /// Requests to webhooks.
     Webhooks,
 }
 

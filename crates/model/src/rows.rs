@@ -295,8 +295,8 @@ pub struct Plan {
     pub changed_reactions: Vec<(ReactionKey, ReactionRow)>,
     pub new_replies: Vec<Reply>,
     pub deleted_replies: Vec<Reply>,
- /// The new live messages that have files.
- pub with_files: Vec<MessageRow>,
+    /// The new live messages that have files.
+    pub with_files: Vec<MessageRow>,
     /// How the reactions of a message with an emoji change, and without one its replies.
     pub message_counts: BTreeMap<(MessageKey, Option<Emoji>), i64>,
     /// What the new rows add to the activity of their chats.

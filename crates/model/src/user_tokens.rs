@@ -183,12 +183,13 @@ mod tests {
     #[test]
     fn a_token_is_a_json_web_token() {
         // As computed by another implementation.
-        let expected = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJhdWQiOiJBUFAiLCJzdWIiOiJhZGEiLCJleHAiOjE3MDAwMDM2MDB9.aypZQVWvMRGIUiDwWCFKPeRgg7YaJeK81MTjrvgbzyw";
+        let expected = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJhdWQiOiJBUFAiLCJzdWIiOiJhZGEiLCJpYXQiOjE3MDAwMDAwMDAsImV4cCI6MTcwMDAwMzYwMH0.gRdfEUieVYB-OgVO5Oqc1sxwz5MmdSMUZr-JM0pSUOg";
         let expires_at = Millis::new(1_700_003_600_000);
         let token = keys(&["a-signing-key-of-32-characters-x"]).issue(
             "APP",
             &ada(),
             Issuer::Anyone,
+            NOW,
             expires_at,
         );
         assert_eq!(token.unwrap(), expected);
@@ -199,8 +200,17 @@ mod tests {
     fn a_token_is_valid_for_one_application_until_it_expires() {
         let keys = keys(&["key"]);
         let id = KeyId::from_random(7);
-        let (issuer, verified) = (Issuer::Key(id), Ok((ada(), Some(id))));
-        let token = keys.issue("APP", &ada(), issuer, NOW.plus(2_000)).unwrap();
+        let (issuer, verified) = (
+            Issuer::Key(id),
+            Ok(VerifiedToken {
+                user: ada(),
+                issued_at: NOW.plus(-500),
+                key: Some(id),
+            }),
+        );
+        let token = keys
+            .issue("APP", &ada(), issuer, NOW, NOW.plus(2_000))
+            .unwrap();
         assert_eq!(keys.verify(&token, "APP", None, NOW), verified);
         assert_eq!(
             keys.verify(&token, "OTHER", None, NOW),
@@ -217,7 +227,7 @@ mod tests {
     fn while_a_key_is_replaced_the_tokens_of_both_are_valid() {
         let token = |signing: &[&str]| {
             let keys = keys(signing);
-            keys.issue("APP", &ada(), Issuer::Anyone, NOW.plus(9_000))
+            keys.issue("APP", &ada(), Issuer::Anyone, NOW, NOW.plus(9_000))
                 .unwrap()
         };
         let is_valid = |accepted: &[&str], token: &str| {
@@ -228,13 +238,17 @@ mod tests {
         assert!(is_valid(&["new", "old"], &token(&["old"])));
         assert!(!is_valid(&["new"], &token(&["old", "new"])));
         assert!(!is_valid(&[], &token(&["old"])));
-        assert!(keys(&[]).issue("APP", &ada(), Issuer::Anyone, NOW).is_err());
+        assert!(
+            keys(&[])
+                .issue("APP", &ada(), Issuer::Anyone, NOW, NOW)
+                .is_err()
+        );
     }
 
     #[test]
     fn a_token_without_a_key_of_its_application_needs_the_admin_key_that_issued_it() {
         let is_valid = |issuer, admin_keys: &[&str]| {
-            let token = keys(&["old"]).issue("APP", &ada(), issuer, NOW.plus(9_000));
+            let token = keys(&["old"]).issue("APP", &ada(), issuer, NOW, NOW.plus(9_000));
             let (signing, admin_keys) = (keys(&["new", "old"]), keys(admin_keys).0);
             let verified = signing.verify(&token.unwrap(), "APP", Some(&admin_keys), NOW);
             verified.is_ok()
@@ -248,7 +262,7 @@ mod tests {
     fn a_changed_token_is_refused() {
         let keys = keys(&["key"]);
         let token = keys
-            .issue("APP", &ada(), Issuer::Anyone, NOW.plus(9_000))
+            .issue("APP", &ada(), Issuer::Anyone, NOW, NOW.plus(9_000))
             .unwrap();
         for at in 0..token.len() {
             let mut changed = token.clone().into_bytes();

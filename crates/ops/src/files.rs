@@ -5,14 +5,14 @@ pub mod upkeep;
 
 pub use content::FileContent;
 
-use crate::take_number::{NumberRequest};
-use crate::state::after_commit;
-use crate::{NewMessage, Actor, Action, Ops};
 use crate::maybe_stored::MAX_STORE_WAIT;
+use crate::state::after_commit;
+use crate::take_number::NumberRequest;
+use crate::{Action, Actor, NewMessage, Ops};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use model::error::{Error, Result};
-use model::{Files, ChatKey, Uid, Usage, Number, TenantId, File, FileKey, FileName, clock};
+use model::{ChatKey, File, FileKey, FileName, Files, Number, TenantId, Uid, Usage, clock};
 use ports::retry::retry_conflicts;
 use ports::{FileRow, FileStore};
 use std::ops::Range;
@@ -31,24 +31,72 @@ pub struct Upload {
 
 impl Ops {
     /// Fails if an upload of at least this size cannot succeed, before its bytes are read.
-    pub async fn check_upload(&self, tenant: TenantId, actor: Actor<'_>, chat: Number, size: u64) -> Result<()> {
+    pub async fn check_upload(
+        &self,
+        tenant: TenantId,
+        actor: Actor<'_>,
+        chat: Number,
+        size: u64,
+    ) -> Result<()> {
         actor.check(Action::Send)?;
         self.file_store()?;
-        self.chat_when_stored(tenant, chat, MAX_STORE_WAIT).await?.stored()?;
-        self.check_quota(tenant, Usage { bytes: size, ..Usage::default() })
+        self.chat_when_stored(tenant, chat, MAX_STORE_WAIT)
+            .await?
+            .stored()?;
+        self.check_quota(
+            tenant,
+            Usage {
+                bytes: size,
+                ..Usage::default()
+            },
+        )
     }
 
-    pub async fn begin_upload(&self, tenant: TenantId, actor: Actor<'_>, chat: Number, name: FileName, content: FileContent) -> Result<Upload> {
+    pub async fn begin_upload(
+        &self,
+        tenant: TenantId,
+        actor: Actor<'_>,
+        chat: Number,
+        name: FileName,
+        content: FileContent,
+    ) -> Result<Upload> {
         let (store, id) = (self.file_store()?.clone(), clock::new_uid());
-        retry_conflicts(|| self.ports.store.begin_upload(tenant, chat, id, actor.user(), clock::now())).await?;
-        let file = File { id, name, media_type: content.media_type.to_owned(), size: 0, dimensions: content.dimensions, secret: clock::random_bytes() };
-        Ok(Upload { ops: self.clone(), store, tenant, file, parts: 0, has_ended: false })
+        retry_conflicts(|| {
+            self.ports
+                .store
+                .begin_upload(tenant, chat, id, actor.user(), clock::now())
+        })
+        .await?;
+        let file = File {
+            id,
+            name,
+            media_type: content.media_type.to_owned(),
+            size: 0,
+            dimensions: content.dimensions,
+            secret: clock::random_bytes(),
+        };
+        Ok(Upload {
+            ops: self.clone(),
+            store,
+            tenant,
+            file,
+            parts: 0,
+            has_ended: false,
+        })
     }
 
     /// A file of a chat. Until it is attached, no other user sees it.
-    pub async fn file(&self, tenant: TenantId, actor: Actor<'_>, chat: Number, id: Uid) -> Result<File> {
+    pub async fn file(
+        &self,
+        tenant: TenantId,
+        actor: Actor<'_>,
+        chat: Number,
+        id: Uid,
+    ) -> Result<File> {
         let may_see = |row: &FileRow| {
-            let is_own = actor.user().is_none_or(|user| row.uploader.as_ref() == Some(user));
+            let is_own = actor
+                .user()
+                .is_none_or(|user| row.uploader.as_ref() == Some(user));
             row.chat == tenant.app().chat(chat) && (row.is_attached || is_own)
         };
         let row = self.ports.store.file(id).await?.filter(may_see);
@@ -56,19 +104,30 @@ impl Ops {
     }
 
     /// The file of a signed URL. One that is changed or expired looks like a removed file.
-    pub async fn signed_file(&self, id: Uid, expires: i64, signature: &str) -> Result<(FileKey, File)> {
+    pub async fn signed_file(
+        &self,
+        id: Uid,
+        expires: i64,
+        signature: &str,
+    ) -> Result<(FileKey, File)> {
         let now = clock::now();
         // One period more, for a clock that is ahead.
         if !(now.get() / 1_000 + 1..=File::url_expiry(now) + 60 * 60).contains(&expires) {
             return Err(Error::NotFound);
         }
         let row = self.ports.store.file(id).await?;
-        let FileRow { chat, file, .. } = row.filter(|row| row.file.has_signature(expires, signature)).ok_or(Error::NotFound)?;
+        let FileRow { chat, file, .. } = row
+            .filter(|row| row.file.has_signature(expires, signature))
+            .ok_or(Error::NotFound)?;
         Ok((FileKey { app: chat.app, id }, file))
     }
 
     /// `range` is not empty, and within the file.
-    pub async fn download(&self, file: FileKey, range: Range<u64>) -> Result<BoxStream<'static, Result<Bytes>>> {
+    pub async fn download(
+        &self,
+        file: FileKey,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes>>> {
         let bytes = self.file_store()?.get(file, range).await;
         bytes.inspect_err(|error| {
             metrics::file_store_error();
@@ -79,9 +138,16 @@ impl Ops {
     }
 
     /// Binds the files of a new message to it, and describes them in it.
-    pub(crate) async fn bind_files(&self, chat: ChatKey, new: &mut NewMessage, uid: Uid) -> Result<()> {
+    pub(crate) async fn bind_files(
+        &self,
+        chat: ChatKey,
+        new: &mut NewMessage,
+        uid: Uid,
+    ) -> Result<()> {
         let (store, uploader) = (&self.ports.store, new.sender.as_ref());
-        let files = retry_conflicts(|| store.bind_files(chat, uploader, &new.files, uid, clock::now())).await?;
+        let files =
+            retry_conflicts(|| store.bind_files(chat, uploader, &new.files, uid, clock::now()))
+                .await?;
         new.fixed.files = Some(Files::new(&files));
         Ok(())
     }
@@ -93,7 +159,10 @@ impl Ops {
             if self.is_retry(request).await? {
                 return Ok(());
             }
-            self.ports.store.free_files(request.tenant, request.uid).await
+            self.ports
+                .store
+                .free_files(request.tenant, request.uid)
+                .await
         };
         if let Err(error) = after_commit(freeing).await {
             tracing::debug!(%error, "the files of a refused message stay bound to it for now");
@@ -110,21 +179,39 @@ impl Upload {
     /// Every part but the last has `PART_BYTES`.
     pub async fn add(&mut self, part: Bytes) -> Result<()> {
         self.file.size += part.len() as u64;
-        self.ops.check_quota(self.tenant, Usage { bytes: self.file.size, ..Usage::default() })?;
-        self.store.put(self.key(), self.parts, part).await.inspect_err(|_| metrics::file_store_error())?;
+        self.ops.check_quota(
+            self.tenant,
+            Usage {
+                bytes: self.file.size,
+                ..Usage::default()
+            },
+        )?;
+        self.store
+            .put(self.key(), self.parts, part)
+            .await
+            .inspect_err(|_| metrics::file_store_error())?;
         self.parts += 1;
         Ok(())
     }
 
     pub async fn end(mut self) -> Result<File> {
-        retry_conflicts(|| self.ops.ports.store.end_upload(self.tenant, &self.file, clock::now())).await?;
+        retry_conflicts(|| {
+            self.ops
+                .ports
+                .store
+                .end_upload(self.tenant, &self.file, clock::now())
+        })
+        .await?;
         self.has_ended = true;
         metrics::uploaded(self.file.size);
         Ok(self.file.clone())
     }
 
     fn key(&self) -> FileKey {
-        FileKey { app: self.tenant.app(), id: self.file.id }
+        FileKey {
+            app: self.tenant.app(),
+            id: self.file.id,
+        }
     }
 }
 

@@ -201,7 +201,8 @@ impl NewMessage {
             actor.check(Action::ImportMessage)?;
         }
         if let Some(user) = actor.user() {
-            self.fixed.author = Some(user.into());self.sender = Some(user.clone());
+            self.fixed.author = Some(user.into());
+            self.sender = Some(user.clone());
         }
         Ok(self)
     }

@@ -40,7 +40,8 @@ impl Ops {
     pub async fn create_message(
         &self,
         tenant: TenantId,
-        chat: Number, mut new: NewMessage,
+        chat: Number,
+        mut new: NewMessage,
         key: Option<IdempotencyKey>,
         origin: Origin,
     ) -> Result<Accepted> {
@@ -67,12 +68,26 @@ impl Ops {
         {
             return request.replay(stored);
         }
-        if new.files.is_empty() { return self.accept_create(request, NewObject::Message(chat, new), origin).await; }
- self.bind_files(chat, &mut new, request.uid).await?;
- let request = NumberRequest { adds: new.usage(), ..request };
- let accepted = self.accept_create(request, NewObject::Message(chat, new), origin).await;
- if !matches!(accepted, Ok(_) | Err(Error::OutcomeUnknown { .. } | Error::Internal(_))) { self.free_files(&request).await; }
- accepted
+        if new.files.is_empty() {
+            return self
+                .accept_create(request, NewObject::Message(chat, new), origin)
+                .await;
+        }
+        self.bind_files(chat, &mut new, request.uid).await?;
+        let request = NumberRequest {
+            adds: new.usage(),
+            ..request
+        };
+        let accepted = self
+            .accept_create(request, NewObject::Message(chat, new), origin)
+            .await;
+        if !matches!(
+            accepted,
+            Ok(_) | Err(Error::OutcomeUnknown { .. } | Error::Internal(_))
+        ) {
+            self.free_files(&request).await;
+        }
+        accepted
     }
 
     /// Reads a message. If it was accepted but is not stored yet, waits up to `wait` for it.

@@ -1,6 +1,6 @@
 //! One pass of all jobs that remove live data when its time has come.
 
-use crate::{files, erasure, journal, retention};
+use crate::{erasure, files, journal, retention};
 use model::Millis;
 use model::error::Result;
 use ports::WorkerPorts;
@@ -17,6 +17,6 @@ pub async fn run_pass(ports: &WorkerPorts, now: Millis, budget: Duration) -> Res
         erasure::run_pass(ports, now, budget)
     );
     // Afterwards, because both remove files.
- let deleted = files::upkeep::run_pass(ports, now, budget).await;
- Ok(expired? + erased? + deleted?)
+    let deleted = files::upkeep::run_pass(ports, now, budget).await;
+    Ok(expired? + erased? + deleted?)
 }

@@ -123,7 +123,11 @@ impl NewMessage {
         let Self {
             content,
             metadata,
-            fixed, files: _, sender: _, created_at: _ } = self;
+            fixed,
+            files: _,
+            sender: _,
+            created_at: _,
+        } = self;
         Usage {
             chats: 0,
             messages: 1,

@@ -1,7 +1,7 @@
 //! The ports that one part of a program gets.
 
-use crate::{FileStore, 
-    ApplicationRecords, ChangeNotifier, JournalPorts, Numbers, Publisher, Search, Store,
+use crate::{
+    ApplicationRecords, ChangeNotifier, FileStore, JournalPorts, Numbers, Publisher, Search, Store,
     Subscriber, Writer,
 };
 use std::sync::Arc;
@@ -14,8 +14,8 @@ pub struct Ports {
     pub numbers: Arc<dyn Numbers>,
     pub publisher: Arc<dyn Publisher>,
     pub search: Arc<dyn Search>,
- /// `None` without a store for files.
- pub files: Option<Arc<dyn FileStore>>,
+    /// `None` without a store for files.
+    pub files: Option<Arc<dyn FileStore>>,
     pub notifier: Arc<dyn ChangeNotifier>,
 }
 
@@ -30,7 +30,7 @@ pub struct WorkerPorts {
     /// `None` without a journal.
     pub journal: Option<JournalPorts>,
     pub search: Arc<dyn Search>,
- /// `None` without a store for files.
- pub files: Option<Arc<dyn FileStore>>,
+    /// `None` without a store for files.
+    pub files: Option<Arc<dyn FileStore>>,
     pub notifier: Arc<dyn ChangeNotifier>,
 }

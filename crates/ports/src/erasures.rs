@@ -36,8 +36,8 @@ pub trait Erasures: Send + Sync {
     /// Some erasures in progress whose `erased_at` has passed, of several applications.
     async fn due_erasures(&self, now: Millis) -> Result<Vec<Erasure>>;
 
-    /// Removes up to `limit` of the rows that no command writes, such as memberships, files and the profile,
-    /// and logs that. Returns how many; 0 when none was left.
+    /// Removes up to `limit` of the rows that no command writes, such as memberships, files and the
+    /// profile, and logs that. Returns how many; 0 when none was left.
     async fn erase_rows(&self, erasure: &Erasure, limit: u32, now: Millis) -> Result<u32>;
 
     /// Commands that delete up to `limit` of the remaining messages, or else remove reactions.

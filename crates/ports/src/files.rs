@@ -22,7 +22,11 @@ pub trait FileStore: Send + Sync {
     async fn put(&self, file: FileKey, part: u64, bytes: Bytes) -> Result<()>;
 
     /// These bytes of a complete file, in small chunks. `NotFound` if it is missing.
-    async fn get(&self, file: FileKey, range: Range<u64>) -> Result<BoxStream<'static, Result<Bytes>>>;
+    async fn get(
+        &self,
+        file: FileKey,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes>>>;
 
     /// Removes all parts, if there are any.
     async fn remove(&self, file: FileKey) -> Result<()>;
@@ -45,12 +49,19 @@ pub struct FileRow {
     pub is_attached: bool,
 }
 
-/// `Writer` attaches the files of a message that it stores, and removes those of a deleted one. Files
-/// also leave with their chat and application.
+/// `Writer` attaches the files of a message that it stores, and removes those of a deleted one.
+/// Files also leave with their chat and application.
 #[async_trait]
 pub trait FileRows: Send + Sync {
     /// Adds the row of an upload. `NotFound` if the application is deleted.
-    async fn begin_upload(&self, tenant: TenantId, chat: Number, id: Uid, uploader: Option<&User>, now: Millis) -> Result<()>;
+    async fn begin_upload(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        id: Uid,
+        uploader: Option<&User>,
+        now: Millis,
+    ) -> Result<()>;
 
     /// All bytes are stored. `Gone` if the row was removed meanwhile.
     async fn end_upload(&self, tenant: TenantId, file: &File, now: Millis) -> Result<()>;
@@ -63,22 +74,36 @@ pub trait FileRows: Send + Sync {
 
     /// Binds all of these files to the message with this uid, or none. `Invalid` unless each is of
     /// this chat and uploader, and is unused or belongs to this message already.
-    async fn bind_files(&self, chat: ChatKey, uploader: Option<&User>, ids: &[Uid], message: Uid, now: Millis) -> Result<Vec<File>>;
+    async fn bind_files(
+        &self,
+        chat: ChatKey,
+        uploader: Option<&User>,
+        ids: &[Uid],
+        message: Uid,
+        now: Millis,
+    ) -> Result<Vec<File>>;
 
     /// The files that are bound to this message become unused.
     async fn free_files(&self, tenant: TenantId, message: Uid) -> Result<()>;
 
     /// Whether a file has been bound since before `before`.
- async fn has_bound_files(&self, before: Millis) -> Result<bool>;
+    async fn has_bound_files(&self, before: Millis) -> Result<bool>;
 
-/// Frees up to `limit` such files, except of these applications. Returns how many.
-    async fn free_old_files(&self, limit: u32, before: Millis, except: &HashSet<AppId>, now: Millis) -> Result<u32>;
+    /// Frees up to `limit` such files, except of these applications. Returns how many.
+    async fn free_old_files(
+        &self,
+        limit: u32,
+        before: Millis,
+        except: &HashSet<AppId>,
+        now: Millis,
+    ) -> Result<u32>;
 
     /// Marks up to `limit` files as removed that have been unused or incomplete since before
     /// `before`. Returns how many.
     async fn remove_unused_files(&self, limit: u32, before: Millis, now: Millis) -> Result<u32>;
 
-    /// Up to `limit` files that were removed before `before`, and to which no upload writes any more.
+    /// Up to `limit` files that were removed before `before`, and to which no upload writes any
+    /// more.
     async fn removed_files(&self, limit: u32, before: Millis) -> Result<Vec<FileKey>>;
 
     /// Deletes the row of a removed file.

@@ -7,11 +7,11 @@
 //! means that nothing was done and a retry may soon succeed; and a future that is dropped halfway
 //! has either its whole effect or none.
 
-mod files;
 mod applications;
 mod bundles;
 mod changes;
 mod erasures;
+mod files;
 pub mod health;
 mod inbox;
 mod journal;
@@ -31,7 +31,6 @@ mod upkeep;
 mod webhooks;
 mod writing;
 
-pub use files::{FileRow, FileRows, FileStore, PART_BYTES};
 pub use applications::{
     ApplicationRecord, ApplicationRecords, Applications, ApplicationsStart, Creation,
     MAX_ENDED_KEYS, NewApplication,
@@ -39,6 +38,7 @@ pub use applications::{
 pub use bundles::{Ports, WorkerPorts};
 pub use changes::{ChangeLog, ChangeNotifier, ChangedObjects, Notification};
 pub use erasures::Erasures;
+pub use files::{FileRow, FileRows, FileStore, PART_BYTES};
 pub use inbox::{Inboxes, MAX_UNREAD_CHATS};
 pub use journal::{
     Commits, Cursor, CursorMove, CursorStep, Journal, JournalPorts, JournalReader, JournalStart,

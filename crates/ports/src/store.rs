@@ -7,7 +7,7 @@ use crate::reading::{GlobalReader, Reader};
 use crate::upkeep::Upkeep;
 use crate::webhooks::Webhooks;
 use crate::writing::Sequences;
-use crate::{FileRows, Erasures, Inboxes, ProfileStore, Reactions, Retention};
+use crate::{Erasures, FileRows, Inboxes, ProfileStore, Reactions, Retention};
 
 /// The traits that one database implements together. A function that needs only one of them takes
 /// that one; a `&dyn Store` coerces to it.
@@ -26,7 +26,8 @@ pub trait Store:
     + ChangeLog
     + Webhooks
     + Upkeep
-    + Retention + FileRows
+    + Retention
+    + FileRows
     + Erasures
 {
 }

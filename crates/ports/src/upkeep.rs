@@ -28,7 +28,7 @@ pub trait Upkeep: Send + Sync {
     /// how many; 0 when none was left. The rows of the applications themselves stay as tombstones.
     async fn remove(&self, limit: u32, before: Millis) -> Result<u32>;
     /// Deletes up to `limit` keys that were revoked or expired before `before`, and results of
-    /// conditions that were checked reactions that were removed and erasures that were done before
+    /// conditions that were checked, reactions that were removed and erasures that were done before
     /// it. Returns how many; 0 when none was left.
     async fn remove_old(&self, limit: u32, before: Millis) -> Result<u32>;
     /// Removes about `limit` entries from the logs of changes, each followed by one that was

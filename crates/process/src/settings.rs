@@ -29,7 +29,8 @@ pub struct Standalone {
     /// The web page at /, on which people use the chat: on or off.
     #[arg(long, env = "CHAT_PAGE", default_value = "on", help_heading = "API")]
     pub page: Switch,
-    /// Directory of the database, the index and the files, created if missing. For one process at a time.
+    /// Directory of the database, the index and the files, created if missing. For one process at a
+    /// time.
     #[arg(
         long,
         env = "CHAT_DATA_DIR",
@@ -193,7 +194,8 @@ pub struct Serving {
     /// The size of the largest file. 1 to 1073741824.
     #[arg(long, env = "CHAT_MAX_FILE_BYTES", default_value = "26214400", value_parser = value_parser!(u64).range(1..=1 << 30))]
     pub max_file_bytes: u64,
-    /// The media types that files may have, as their bytes show them, separated by commas. Unset: all.
+    /// The media types that files may have, as their bytes show them, separated by commas. Unset:
+    /// all.
     #[arg(long, env = "CHAT_FILE_TYPES", value_delimiter = ',', value_name = "image/*,application/pdf", value_parser = parse::media_type)]
     pub file_types: Vec<String>,
     /// Numbers reserved at once per chat; a killed process leaves at most this many unused. 1 to

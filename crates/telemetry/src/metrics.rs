@@ -4,10 +4,10 @@
 //! Names follow Prometheus' rules (<https://prometheus.io/docs/practices/naming/>) and start with
 //! `chat_`. Label values come from small enums and route templates, never from what a client sent.
 
-mod files;
 mod admission;
 mod commands;
 mod events;
+mod files;
 mod http;
 mod index;
 mod journal;
@@ -17,10 +17,10 @@ mod queues;
 mod time;
 mod upkeep;
 
-pub use files::{downloaded, file_removed, file_store_error, uploaded};
 pub use admission::{PoolLimit, admission_refused};
 pub use commands::{BatchOutcome, batch, command_ages, dead_lettered, outcomes};
 pub use events::{event_delay, stream_closed, stream_opened, webhook_request};
+pub use files::{downloaded, file_removed, file_store_error, uploaded};
 pub use http::http_request;
 #[cfg(feature = "otlp")]
 pub(crate) use http::known_method;
@@ -39,7 +39,8 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     declare::registry(&[
         admission::register,
         commands::register,
-        events::register,files::register,
+        events::register,
+        files::register,
         http::register,
         index::register,
         journal::register,

@@ -26,7 +26,14 @@ impl From<model::File> for File {
     fn from(file: model::File) -> Self {
         let expires = model::File::url_expiry(clock::now());
         let signature = file.signature(expires);
-        let model::File { id, name, media_type, size, dimensions, secret: _ } = file;
+        let model::File {
+            id,
+            name,
+            media_type,
+            size,
+            dimensions,
+            secret: _,
+        } = file;
         let (width, height) = dimensions.unzip();
         Self {
             id: id.to_string(),

@@ -8,12 +8,12 @@
 //! An old client must work with a new server. So reading ignores unknown fields and keeps unknown
 //! values of an enum. The doc comments of the responses are the texts of the OpenAPI document.
 
-mod file;
 mod accepted;
 mod application;
 mod chat;
 mod erasure;
 mod event;
+mod file;
 mod gap;
 mod inbox;
 mod json;
@@ -33,7 +33,6 @@ mod search;
 mod tests;
 mod webhook;
 
-pub use file::{File};
 pub use accepted::{Accepted, NotYetStored, ProcessingStatus};
 pub use application::{
     Application, ApplicationList, ApplicationWithKey, DeletedApplication, PageMeta, Quota,
@@ -42,6 +41,7 @@ pub use application::{
 pub use chat::{AdminChat, Chat, DeletedChat, NewChat, TruncatedChat};
 pub use erasure::{Erasure, ErasureStatus};
 pub use event::{Event, EventPage, event_data, signal_event};
+pub use file::File;
 pub use gap::{Gap, GapCause};
 pub use inbox::{Inbox, InboxEntry, InboxEntryWithUsers, Unread};
 pub use json::Json;

@@ -21,8 +21,9 @@ pub struct Message {
     pub metadata: Option<Json>,
     #[cfg_attr(feature = "schema", schema(schema_with = crate::schema::maybe_number))]
     pub reply_to: Option<u64>,
-    #[serde(default)] pub files: Vec<File>,
-/// It changes without an event.
+    #[serde(default)]
+    pub files: Vec<File>,
+    /// It changes without an event.
     #[serde(default)]
     pub replies_count: u64,
     /// The most frequent first, at most 50.
@@ -44,7 +45,12 @@ impl From<model::Message> for Message {
             chat,
             content,
             metadata,
-            fixed: model::FixedFields { author, reply_to, files },
+            fixed:
+                model::FixedFields {
+                    author,
+                    reply_to,
+                    files,
+                },
             counts: model::MessageCounts { replies, reactions },
             rev,
             created_at,
@@ -61,7 +67,12 @@ impl From<model::Message> for Message {
             content: content.into(),
             author: author.map(String::from),
             metadata: metadata.map(Json::from),
-            reply_to: reply_to.map(Number::get),files: files.iter().flat_map(model::Files::list).map(File::from).collect(),
+            reply_to: reply_to.map(Number::get),
+            files: files
+                .iter()
+                .flat_map(model::Files::list)
+                .map(File::from)
+                .collect(),
             replies_count: replies,
             reactions: reactions
                 .into_iter()
@@ -168,8 +179,9 @@ pub struct NewMessage {
     pub reply_to: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<String>,
- /// The ids of uploads.
- #[serde(skip_serializing_if = "Vec::is_empty")] pub files: Vec<String>,
+    /// The ids of uploads.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<String>,
 }
 
 impl NewMessage {
@@ -180,7 +192,8 @@ impl NewMessage {
             author: None,
             metadata: None,
             reply_to: None,
-            created_at: None, files: Vec::new(),
+            created_at: None,
+            files: Vec::new(),
         }
     }
 }
@@ -197,7 +210,9 @@ impl From<Message> for NewMessage {
             content,
             author,
             metadata,
-            reply_to, files: _, replies_count: _,
+            reply_to,
+            files: _,
+            replies_count: _,
             reactions: _,
             rev: _,
             created_at,
@@ -208,7 +223,8 @@ impl From<Message> for NewMessage {
             author,
             metadata,
             reply_to,
-            created_at: Some(created_at), files: Vec::new(),
+            created_at: Some(created_at),
+            files: Vec::new(),
         }
     }
 }

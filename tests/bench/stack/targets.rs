@@ -27,6 +27,7 @@ pub(crate) fn rows(results: &Results) -> Vec<Row> {
         ],
         live(results, 20.0, 100.0),
         users(results),
+        crate::targets::files(results),
     ];
     parts.into_iter().flatten().collect()
 }

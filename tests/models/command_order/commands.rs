@@ -21,7 +21,8 @@ pub(super) enum Field {
 const CREATED: u8 = 1;
 
 pub(super) fn create_chat() -> Command {
-    Command::CreateChat(CreateChat {retention_days: None,
+    Command::CreateChat(CreateChat {
+        retention_days: None,
         key: chat(),
         uid: uid(1),
         fingerprint: None,
@@ -35,7 +36,8 @@ pub(super) fn create_chat() -> Command {
 }
 
 pub(super) fn edit_chat(rev: u8, field: Field) -> Command {
-    Command::EditChat(EditChat {retention_days: None,
+    Command::EditChat(EditChat {
+        retention_days: None,
         key: chat(),
         rev: Rev::from_stored(rev.into()),
         name: (field == Field::Text).then(|| Some(name(edited_value(rev)))),

@@ -135,7 +135,9 @@ impl Rows {
         existing
             .chats
             .extend(self.chat.map(|row| (commands::chat(), row.to_chat())));
-        existing.parents.extend(self.parent.then(commands::chat));
+        existing
+            .parents
+            .extend(self.parent.then(|| (commands::chat(), 0)));
         for number in 1..=2 {
             let row = self.messages[usize::from(number)];
             let row = row.map(|row| (commands::message(number), row.to_message(number)));
@@ -167,6 +169,8 @@ impl Writes {
             deleted_replies: _,
             message_counts: _,
             activity: _,
+            with_files: _,
+            truncations: _,
             new_chats,
             changed_chats,
             new_messages,
@@ -225,7 +229,10 @@ fn app() -> AppId {
 
 impl Row {
     fn to_chat(self) -> ChatRow {
-        ChatRow {retention_days: None,retention_rev: model::Rev::CREATED,truncated_through: 0,
+        ChatRow {
+            retention_days: None,
+            retention_rev: model::Rev::CREATED,
+            truncated_through: 0,
             hide_members: false,
             external_key: None,
             key: commands::chat(),

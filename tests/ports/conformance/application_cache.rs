@@ -67,7 +67,8 @@ impl ApplicationRecords for SlowRecords {
 
 /// A process that reads applications from `records`.
 fn process(store: &Store, records: Arc<dyn ApplicationRecords>) -> Ops {
-    Ops::new(Ports {files: Default::default(),
+    Ops::new(Ports {
+        files: Default::default(),
         store: store.all.clone(),
         application_records: records,
         numbers: Arc::new(MemoryNumbers::new(store.sequences.clone(), 1)),
@@ -155,7 +156,9 @@ pub(crate) async fn a_new_quota_applies_to_the_next_request_in_every_process(
     let application = TestApplication::new(&store).await;
     let send = async || {
         assert!(application.accepts_its_key(&one).await);
-        let message = NewMessage {files: Default::default(),sender: None,
+        let message = NewMessage {
+            files: Default::default(),
+            sender: None,
             content: Content::parse("text").expect("the text is valid"),
             metadata: None,
             fixed: FixedFields::default(),

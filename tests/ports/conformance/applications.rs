@@ -23,7 +23,8 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
         idem_key: _,
     } = new;
     let now = key.created_at;
-    let expected = StoredTenant {erased_at: model::Millis::new(0),
+    let expected = StoredTenant {
+        erased_at: model::Millis::new(0),
         rate_limit: Rates::OFF,
         app,
         token,
@@ -37,7 +38,8 @@ pub(crate) async fn a_new_application_is_found_by_its_token(store: Store) {
         .applications
         .application(model::testing::tenant(app))
         .await;
-    let expected = Application {retention_days: None,
+    let expected = Application {
+        retention_days: None,
         rate_limit: Rates::OFF,
         token,
         name,

@@ -21,13 +21,13 @@ async fn changes_after(tenant: &Tenant, id: EventId, limit: usize) -> Option<Vec
     changes.expect("changes_after")
 }
 
-async fn last_change(tenant: &Tenant) -> EventId {
+pub(super) async fn last_change(tenant: &Tenant) -> EventId {
     let last = tenant.store.change_log.last_change(tenant.app()).await;
     last.expect("last_change")
 }
 
 /// Everything that was logged after `id`.
-async fn logged_after(tenant: &Tenant, id: EventId) -> Vec<Change> {
+pub(super) async fn logged_after(tenant: &Tenant, id: EventId) -> Vec<Change> {
     let changes = changes_after(tenant, id, 1_000).await;
     let changes = changes.expect("the id is in the log");
     changes.into_iter().map(|logged| logged.change).collect()

@@ -36,6 +36,8 @@ pub(crate) const NOW: Millis = Millis::new(1_700_000_000_000);
 pub(crate) struct Store {
     /// What `Ops` gets.
     pub(crate) all: Arc<dyn ports::Store>,
+    /// What `chat-worker reconcile` gets.
+    pub(crate) reconcile: Arc<dyn ports::Store>,
     pub(crate) applications: Arc<dyn Applications>,
     pub(crate) records: Arc<dyn ApplicationRecords>,
     pub(crate) members: Arc<dyn Members>,
@@ -61,6 +63,7 @@ impl Store {
         let store = Arc::new(store);
         Self {
             all: store.clone(),
+            reconcile: store.clone(),
             applications: store.clone(),
             records: store.clone(),
             members: store.clone(),
@@ -261,7 +264,8 @@ pub(super) fn content(text: &str) -> Content {
 }
 
 pub(crate) fn create_chat(key: ChatKey) -> CreateChat {
-    CreateChat {retention_days: None,
+    CreateChat {
+        retention_days: None,
         key,
         uid: new_uid(),
         fingerprint: Some(Fingerprint::of(&[b"chat"])),

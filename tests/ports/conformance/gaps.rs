@@ -59,7 +59,7 @@ impl Subscriber for FakeSubscriber {
     }
 }
 
-async fn reserve(tenant: &Tenant, scope: Scope, size: u32, expected_lo: Option<u64>) {
+pub(super) async fn reserve(tenant: &Tenant, scope: Scope, size: u32, expected_lo: Option<u64>) {
     let request = BlockRequest {
         scope,
         size,
@@ -101,7 +101,7 @@ async fn run_pass_with(store: &Store, given: &[(Scope, u64)], backlog: Backlog, 
 }
 
 /// Runs two passes, one grace period apart.
-async fn run_two_passes(store: &Store, scope: Scope, given: u64) {
+pub(super) async fn run_two_passes(store: &Store, scope: Scope, given: u64) {
     run_pass_at(store, scope, given, NOW).await;
     run_pass_at(store, scope, given, NOW.plus(GRACE_MS)).await;
 }

@@ -38,6 +38,20 @@ macro_rules! promises_of_the_store {
             a_removed_reaction_is_forgotten_when_it_is_old,
             the_live_replies_to_a_message_are_listed_and_counted,
         );
+        $each!(files:
+            a_file_is_bound_to_one_message_of_its_uploader_and_chat,
+            files_leave_with_their_message_their_chat_and_their_application,
+            a_file_without_a_stored_message_is_removed_whatever_its_state,
+        );
+        $each!(retention:
+            expired_messages_leave_with_all_that_belongs_to_them,
+            retention_stops_before_a_number_that_may_still_be_stored,
+            a_chat_is_due_only_when_its_own_retention_or_else_that_of_its_application_ends,
+        );
+        $each!(erasures:
+            the_messages_and_reactions_of_a_user_are_listed_page_by_page,
+            an_erasure_removes_what_was_accepted_before_it_whenever_that_arrives,
+        );
         $each!(keyed_chats:
             a_key_is_bound_to_one_number_until_its_chat_is_deleted,
             a_replayed_chat_gets_its_key_unless_that_is_taken,
@@ -256,6 +270,7 @@ macro_rules! promises_of_search {
             a_withdrawn_message_can_be_put_again_but_a_removed_one_cannot,
             a_removal_wins_over_a_put_of_the_same_version,
             one_batch_may_hold_a_message_many_times,
+            a_forgotten_message_leaves_nothing_and_an_expunge_keeps_the_others,
             a_tenant_never_finds_the_messages_of_another,
             a_search_in_a_chat_finds_only_its_messages,
             author_and_time_narrow_a_search,

@@ -18,7 +18,7 @@ fn reaction(emoji: &str, name: &str) -> Reaction {
 }
 
 /// A negative revision removes the reaction.
-fn react(message: MessageKey, emoji: &str, name: &str, rev: i64) -> Command {
+pub(super) fn react(message: MessageKey, emoji: &str, name: &str, rev: i64) -> Command {
     Command::SetReaction(SetReaction {
         key: message,
         reaction: reaction(emoji, name),
@@ -28,7 +28,7 @@ fn react(message: MessageKey, emoji: &str, name: &str, rev: i64) -> Command {
     })
 }
 
-fn reply(tenant: &Tenant, message: u64, to: u64) -> Command {
+pub(super) fn reply(tenant: &Tenant, message: u64, to: u64) -> Command {
     let mut create = create_message(tenant.message(1, message), "text");
     create.fixed.reply_to = Some(number(to));
     Command::CreateMessage(create)

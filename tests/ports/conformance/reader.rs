@@ -173,7 +173,13 @@ pub(crate) async fn a_uid_still_resolves_to_its_row_after_a_delete(store: Store)
     };
     assert_eq!(read().await, Some(stored));
     tenant.delete_messages(1, 1, [4]).await;
-    assert_eq!(read().await, Some(stored));
+    assert_eq!(
+        read().await,
+        Some(StoredRequest {
+            fingerprint: None,
+            ..stored
+        })
+    );
 }
 
 pub(crate) async fn the_uid_of_a_chat_resolves_to_its_number_even_without_a_binding(store: Store) {

@@ -34,7 +34,8 @@ pub(crate) async fn a_message_reads_back_as_it_was_written(store: Store) {
         let n = n as u64 + 1;
         let create = CreateMessage {
             metadata: Some(Metadata::parse(r#"{"b":[1,{"a":"'"}],"a":null}"#).expect("JSON")),
-            fixed: FixedFields {files: Default::default(),
+            fixed: FixedFields {
+                files: Default::default(),
                 author: n
                     .is_multiple_of(2)
                     .then(|| Author::parse("Ödön 🚀").expect("the author is valid")),
@@ -101,7 +102,8 @@ pub(crate) async fn a_chat_reads_back_as_it_was_written(store: Store) {
     let tenant = Tenant::new(&store).await;
     let mut create = create_chat(tenant.chat(3));
     create.metadata = Some(Metadata::parse(r#"{"topic":"ünïcode"}"#).expect("JSON"));
-    let edit = EditChat {retention_days: None,
+    let edit = EditChat {
+        retention_days: None,
         key: create.key,
         rev: Rev::from_stored(4),
         name: Some(Some(Name::parse("new name").expect("the name is valid"))),
@@ -112,7 +114,10 @@ pub(crate) async fn a_chat_reads_back_as_it_was_written(store: Store) {
     tenant.execute([Command::CreateChat(create.clone())]).await;
     let read =
         || async { expect_live(store.reader.chat(tenant.id, number(3)).await.expect("chat")) };
-    let mut expected = Chat {retention_days: None,retention_rev: model::Rev::CREATED,truncated_through: 0,
+    let mut expected = Chat {
+        retention_days: None,
+        retention_rev: model::Rev::CREATED,
+        truncated_through: 0,
         number: number(3),
         uid: create.uid,
         name: create.name.clone(),

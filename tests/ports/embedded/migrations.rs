@@ -122,7 +122,7 @@ fn every_dialect_has_the_same_tables_columns_and_keys() {
         assert_eq!(table, &sqlite[name], "{name}");
         assert!(!table.primary_key.is_empty(), "{name} has a key");
     }
-    assert_eq!(mysql.len(), 30);
+    assert_eq!(mysql.len(), 33);
 }
 
 #[test]

@@ -119,6 +119,7 @@ impl Inner {
             messages,
             reactions: _,
             renumbered: _,
+            erased: _,
             preconditions,
         } = &self.rows;
         let mut existing = ExistingRows::default();
@@ -140,7 +141,9 @@ impl Inner {
         existing.chats = chats.clone();
         existing.chats.retain(|chat, _| keys.chats.contains(chat));
         let parents = keys.parents.iter().copied();
-        existing.parents = parents.filter(|chat| chats.contains_key(chat)).collect();
+        existing.parents = parents
+            .filter_map(|chat| Some((chat, chats.get(&chat)?.truncated_through)))
+            .collect();
         existing.preconditions = preconditions.clone();
         existing
             .preconditions

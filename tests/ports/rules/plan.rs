@@ -50,7 +50,8 @@ fn metadata(n: u8) -> Metadata {
 }
 
 fn create_chat(chat: u64) -> Command {
-    Command::CreateChat(CreateChat {retention_days: None,
+    Command::CreateChat(CreateChat {
+        retention_days: None,
         key: chat_key(chat),
         uid: Uid::from_digest([u8::try_from(chat).unwrap(); 16]),
         fingerprint: Some(Fingerprint::of(&[b"chat"])),
@@ -92,7 +93,8 @@ fn command(draft: &Draft, rev: i64) -> Command {
     let (rev, accepted_at) = (Rev::from_stored(rev), at(rev));
     match *draft {
         Draft::CreateChat(chat) => create_chat(chat),
-        Draft::EditChat(chat, name, edited) => Command::EditChat(EditChat {retention_days: None,
+        Draft::EditChat(chat, name, edited) => Command::EditChat(EditChat {
+            retention_days: None,
             key: chat_key(chat),
             rev,
             name: name.map(|name| name.map(|n| Name::parse(format!("name {n}")).unwrap())),

@@ -145,3 +145,48 @@ async fn a_webhook_is_created_tested_changed_and_deleted() {
     }
     assert_eq!(run(&chatctl, "webhook list"), "");
 }
+
+#[tokio::test]
+async fn files_are_sent_exported_and_imported_and_a_user_is_exported_and_erased() {
+    let server = Server::start().await;
+    let (original, copy) = (fill(&server), server.application("copy"));
+    let photo = server.write("photo.txt", "bytes");
+    run(
+        &original,
+        &format!("send --chat 2 --author ada --file {photo}"),
+    );
+    assert!(
+        run(&original, "show --chat 2 5")
+            .contains("file photo.txt  text/plain, 5 bytes, /api/v1/files/")
+    );
+    assert!(
+        run(&original, "app set-retention --days 90").contains("keeps    messages for 90 days")
+    );
+    assert!(
+        original
+            .run(&["export"])
+            .stderr
+            .contains("the bytes of 1 file are left out")
+    );
+
+    let [all, of_ada] = ["all", "ada"].map(|name| server.write(name, ""));
+    run(&original, &format!("export {all}"));
+    for _ in 0..2 {
+        run(&copy, &format!("import {all}"));
+    }
+    run(&copy, &format!("user export ada {of_ada}"));
+    let lines = std::fs::read_to_string(&of_ada).unwrap();
+    let kinds = Vec::from_iter(lines.lines().filter_map(|line| line.split('"').nth(1)));
+    assert_eq!(
+        kinds,
+        ["profile", "member", "message", "message", "reaction"]
+    );
+    let saved = std::fs::read_dir(format!("{of_ada}.files")).unwrap();
+    assert_eq!(
+        Vec::from_iter(saved.map(|file| std::fs::read(file.unwrap().path()).unwrap())),
+        [b"bytes"]
+    );
+
+    assert!(run(&copy, "user erase ada --wait").ends_with("the user is erased\n"));
+    assert_eq!(copy.contents(2), ["answer", "more"]);
+}

@@ -129,7 +129,9 @@ impl Chat {
     }
 
     pub(crate) async fn send_with_key(&self, text: &str, key: Option<&str>) -> Result<Accepted> {
-        let new = NewMessage {files: Default::default(),sender: None,
+        let new = NewMessage {
+            files: Default::default(),
+            sender: None,
             content: Content::parse(text).unwrap(),
             metadata: None,
             fixed: FixedFields::default(),
@@ -179,7 +181,8 @@ impl Chat {
     }
 
     pub(crate) async fn rename(&self, name: &str) -> Result<Accepted> {
-        let edit = ChatEdit {retention_days: None,
+        let edit = ChatEdit {
+            retention_days: None,
             name: Some(Some(Name::parse(name).unwrap())),
             metadata: None,
         };

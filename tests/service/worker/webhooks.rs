@@ -273,7 +273,8 @@ async fn a_step_of_more_chats_than_fit_into_a_request_has_one_event_for_each_tha
     );
     let chat = |number| app.chat(Number::new(number).unwrap());
     let commands = (2..2 + CHATS).flat_map(|number| {
-        let create = CreateChat {retention_days: None,
+        let create = CreateChat {
+            retention_days: None,
             key: chat(number),
             uid: clock::new_uid(),
             fingerprint: None,

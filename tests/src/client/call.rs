@@ -90,7 +90,7 @@ impl Call {
 async fn ask_server(request: RequestBuilder) -> reqwest::Result<Response> {
     let received = request.send().await?;
     let (status, headers) = (received.status().as_u16(), received.headers().clone());
-    Ok(Response::new(status, headers, received.text().await?))
+    Ok(Response::new(status, headers, received.bytes().await?))
 }
 
 /// The router gets `path` as it is, without the normalization of a URL.
@@ -103,6 +103,6 @@ async fn ask_router(router: Router, path: &str, request: reqwest::Request) -> Re
     let Ok(received) = router.oneshot(sent).await;
     let (head, body) = received.into_parts();
     let bytes = to_bytes(body, usize::MAX).await.expect("the body ends");
-    let text = String::from_utf8(bytes.into()).expect("the body is text");
-    Response::new(head.status.as_u16(), head.headers, text)
+
+    Response::new(head.status.as_u16(), head.headers, bytes)
 }

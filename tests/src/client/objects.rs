@@ -1,6 +1,8 @@
 //! Creates the objects that a test needs, and waits until the system has processed them.
 
 use super::Client;
+use crate::response::Response;
+use reqwest::Method;
 use serde_json::{Value, json};
 
 impl Client {
@@ -25,6 +27,30 @@ impl Client {
     pub async fn create_message(&self, chat: &str, content: &str) -> String {
         let messages = format!("{chat}/messages");
         self.create(&messages, json!({ "content": content })).await
+    }
+
+    pub async fn upload(&self, chat: &str, name: &str, bytes: impl Into<Vec<u8>>) -> Response {
+        let call = self.call(Method::POST, &format!("{chat}/files?name={name}"));
+        call.raw("application/octet-stream", bytes).send().await
+    }
+
+    /// Sends a message with one file, and returns the paths of both.
+    pub async fn send_file(
+        &self,
+        chat: &str,
+        name: &str,
+        bytes: impl Into<Vec<u8>>,
+    ) -> (String, String) {
+        let file = self.upload(chat, name, bytes).await.expect(201);
+        let (messages, body) = (format!("{chat}/messages"), json!({ "files": [file.id()] }));
+        (self.create(&messages, body).await, file.location())
+    }
+
+    /// The bytes of the first file of a message, once that is stored.
+    pub async fn download_from(&self, message: &str) -> Vec<u8> {
+        let message = self.read_when_stored(message).await;
+        let url = message["files"][0]["url"].as_str().expect("it has a file");
+        self.without_key().get(url).await.expect(200).bytes
     }
 
     /// Adds an object to a list, and returns its path.

@@ -70,9 +70,10 @@ impl Namespace {
             rabbitmq,
             management,
             elasticsearch,
+            s3,
         } = &self.servers;
         let name = &self.name;
-        vec![
+        let mut settings = vec![
             ("CHAT_MYSQL_URL", self.servers.database_url(name)),
             ("CHAT_REDIS_URL", redis.clone()),
             ("CHAT_RABBITMQ_URL", servers::with_path(rabbitmq, name)),
@@ -83,9 +84,11 @@ impl Namespace {
             ("CHAT_KEY_PREFIX", name.clone()),
             (
                 "CHAT_TLS_INSECURE",
-                "mysql,rabbitmq,redis,elasticsearch".to_owned(),
+                "mysql,rabbitmq,redis,elasticsearch,s3".to_owned(),
             ),
-        ]
+        ];
+        settings.extend(s3.clone().map(|url| ("CHAT_S3_URL", url)));
+        settings
     }
 
     pub(super) fn vhost(&self) -> &str {

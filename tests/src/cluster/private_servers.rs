@@ -40,6 +40,7 @@ impl PrivateServers {
             rabbitmq: self.rabbitmq.address(RABBITMQ),
             management: self.rabbitmq.address(RABBITMQ_MANAGEMENT),
             elasticsearch: self.elasticsearch.address(ELASTICSEARCH),
+            s3: None,
         }
     }
 

@@ -25,6 +25,8 @@ pub struct Servers {
     pub rabbitmq: String,
     pub management: String,
     pub elasticsearch: String,
+    /// `None`: uploads are refused.
+    pub s3: Option<String>,
 }
 
 /// Longer than the grace period of any gap pass.
@@ -42,6 +44,7 @@ impl Servers {
             rabbitmq: stack::address(stack::RABBITMQ)?,
             management: stack::address(stack::RABBITMQ_MANAGEMENT)?,
             elasticsearch: stack::address(stack::ELASTICSEARCH)?,
+            s3: Some(stack::address(stack::S3)?),
         })
     }
 

@@ -39,10 +39,11 @@ pub(crate) enum Command {
     },
     /// Declare exchanges and queues, create an empty search index.
     Topology(TopologyArguments),
-    /// Fold counts, remove deleted, erased and expired data, and explain gaps. A long purge takes several passes.
+    /// Fold counts, remove deleted, erased and expired data, and explain gaps. A long purge takes
+    /// several passes.
     Reconcile(ReconcileArguments),
-    /// Recount chats and messages, and compare the search index and the bucket with the database; exit code 1 if
-    /// anything differs.
+    /// Recount chats and messages, and compare the search index and the bucket with the database;
+    /// exit code 1 if anything differs.
     Audit(AuditArguments),
     /// Build a new search index next to the old one, verify that it equals the database, and swap
     /// them. Resumes an interrupted run.

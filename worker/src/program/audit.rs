@@ -1,12 +1,12 @@
-//! `chat-worker audit`: compares counts with rows and the search index and the bucket with the database, and finds
-//! overdue gaps.
+//! `chat-worker audit`: compares counts with rows and the search index and the bucket with the
+//! database, and finds overdue gaps.
 
-use ops::files::upkeep::{self, FileAudit};
 use crate::args::AuditArguments;
 use adapters::Cluster;
 use anyhow::{Result, bail};
-use model::{FileKey, clock};
 use model::rows::CountKey;
+use model::{FileKey, clock};
+use ops::files::upkeep::{self, FileAudit};
 use ops::index::{self, INDEXING_TIMEOUT, IndexAudit};
 use ops::{counts, gaps};
 use ports::Drift;
@@ -19,8 +19,8 @@ struct Report {
     index: IndexAudit,
     rows_written: u64,
     overdue: u64,
- /// `None` without a store for files.
- files: Option<FileAudit>,
+    /// `None` without a store for files.
+    files: Option<FileAudit>,
 }
 
 /// Fails if anything differs, even if it was repaired.
@@ -34,12 +34,21 @@ pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Resul
     } else {
         0
     };
-    let files = match &ports.files { Some(store) => Some(upkeep::audit(&*ports.store, &**store).await?), None => None };
- for orphan in files.iter().flat_map(|files| &files.orphans).filter(|_| arguments.repair) {
-   // Its bytes stay as long as the journal, whose replay may still attach it.
-   ports.store.remove_file(*orphan, clock::now()).await?;
- }
- let report = Report { files, counts,
+    let files = match &ports.files {
+        Some(store) => Some(upkeep::audit(&*ports.store, &**store).await?),
+        None => None,
+    };
+    for orphan in files
+        .iter()
+        .flat_map(|files| &files.orphans)
+        .filter(|_| arguments.repair)
+    {
+        // Its bytes stay as long as the journal, whose replay may still attach it.
+        ports.store.remove_file(*orphan, clock::now()).await?;
+    }
+    let report = Report {
+        files,
+        counts,
         drifts,
         index,
         rows_written,
@@ -51,8 +60,11 @@ pub(crate) async fn audit(cluster: &Cluster, arguments: AuditArguments) -> Resul
         table(&report)?
     };
     process::print(&text)?;
-    let files = report.files.as_ref().map_or(0, |files| files.missing.len() + files.orphans.len());
- let differing = (report.drifts.len() + files) as u64 + report.index.differing + report.overdue;
+    let files = report
+        .files
+        .as_ref()
+        .map_or(0, |files| files.missing.len() + files.orphans.len());
+    let differing = (report.drifts.len() + files) as u64 + report.index.differing + report.overdue;
     match (differing, arguments.repair) {
         (0, _) => Ok(()),
         (_, true) => bail!("found {differing} differences; counts and index are repaired"),
@@ -86,11 +98,32 @@ fn table(report: &Report) -> Result<String, std::fmt::Error> {
         "{:<28} {:>12} {:>12}",
         "scopes with unexplained numbers", "", report.overdue
     )?;
-    if let Some(FileAudit { rows, missing, orphans }) = &report.files {
-        writeln!(text, "{:<28} {rows:>12} {:>12}", "files", missing.len() + orphans.len())?;
-        for (files, problem) in [(missing, "bytes are missing in the bucket"), (orphans, "it is in the bucket, but has no row; --repair removes it")] {
+    if let Some(FileAudit {
+        rows,
+        missing,
+        orphans,
+    }) = &report.files
+    {
+        writeln!(
+            text,
+            "{:<28} {rows:>12} {:>12}",
+            "files",
+            missing.len() + orphans.len()
+        )?;
+        for (files, problem) in [
+            (missing, "bytes are missing in the bucket"),
+            (
+                orphans,
+                "it is in the bucket, but has no row; --repair removes it",
+            ),
+        ] {
             for file in files {
-                writeln!(text, "  file {} of application {}: {problem}", file.id, file.app.get())?;
+                writeln!(
+                    text,
+                    "  file {} of application {}: {problem}",
+                    file.id,
+                    file.app.get()
+                )?;
             }
         }
     }
@@ -118,9 +151,15 @@ fn to_json(report: &Report, repaired: bool) -> serde_json::Value {
             "counted_bytes": recorded.bytes, "bytes": rows.bytes,
         })
     });
-    let keys = |files: &[FileKey]| Vec::from_iter(files.iter().map(|file| json!({ "app": file.app, "id": file.id })));
- let files = report.files.as_ref().map(|files| json!({ "checked": files.rows, "missing": keys(&files.missing), "orphans": keys(&files.orphans) }));
- json!({
+    let keys = |files: &[FileKey]| {
+        Vec::from_iter(
+            files
+                .iter()
+                .map(|file| json!({ "app": file.app, "id": file.id })),
+        )
+    };
+    let files = report.files.as_ref().map(|files| json!({ "checked": files.rows, "missing": keys(&files.missing), "orphans": keys(&files.orphans) }));
+    json!({
         "counts": { "checked": report.counts, "differing": drifts.collect::<Vec<_>>() },
         "index": {
             "chats": report.index.chats,

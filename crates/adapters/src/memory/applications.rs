@@ -88,7 +88,8 @@ mod tests {
     impl ApplicationRecords for GrowingApplication {
         async fn find(&self, token: Token) -> Result<Option<ApplicationRecord>> {
             let messages = self.0.fetch_add(1, Ordering::SeqCst);
-            Ok(Some(ApplicationRecord {erased_at: model::Millis::new(0),
+            Ok(Some(ApplicationRecord {
+                erased_at: model::Millis::new(0),
                 app: AppId::from_stored(1),
                 token,
                 idem_salt: [0; 32],

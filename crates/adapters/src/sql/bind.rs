@@ -7,10 +7,10 @@ use super::decode::{counted_columns, scope_columns, state_code};
 use super::driver::Parameters;
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
-use model::{FileKey, Files, 
-    AppId, Author, ChatKey, Content, Emoji, ExternalKey, Fingerprint, Image, KeyId, MessageKey,
-    Metadata, Millis, Name, Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State,
-    TenantId, Token, Uid, User,
+use model::{
+    AppId, Author, ChatKey, Content, Emoji, ExternalKey, FileKey, Files, Fingerprint, Image, KeyId,
+    MessageKey, Metadata, Millis, Name, Number, Quota, Reaction, RetentionDays, Rev, Role, Scope,
+    State, TenantId, Token, Uid, User,
 };
 
 pub(super) trait Bind {

@@ -10,7 +10,7 @@ use super::keys::{MEMBER_KEY, OF_MESSAGE, REACTION_KEY};
 use super::ledger::write_ledger;
 use super::statement::{insert, insert_chunks};
 use super::truncations::{self, SCHEDULE};
-use super::{file_states, SqlStore, Tx, message_counts};
+use super::{SqlStore, Tx, file_states, message_counts};
 use model::error::Result;
 use model::rows::{CountKey, LedgerEntry};
 use model::{ChatKey, Member, MessageKey, Millis, Number, State, clock};
@@ -136,9 +136,18 @@ async fn run_all(tx: &mut Tx, cleanups: &[Cleanup], each: u32, now: Millis) -> R
             SCHEDULE => truncations::schedule_page(tx, cleanup.chat, each, now).await?,
             MEMBERS => remove_members(tx, cleanup.chat, each).await?,
             CONTENTS => {
- let files = file_states::remove(tx, "files_by_chat", "app_id = ? AND chat_number = ?", cleanup.chat, each, now).await?;
- files + remove_contents(tx, *cleanup, each - files).await? }
- _ => remove_contents(tx, *cleanup, each).await?,
+                let files = file_states::remove(
+                    tx,
+                    "files_by_chat",
+                    "app_id = ? AND chat_number = ?",
+                    cleanup.chat,
+                    each,
+                    now,
+                )
+                .await?;
+                files + remove_contents(tx, *cleanup, each - files).await?
+            }
+            _ => remove_contents(tx, *cleanup, each).await?,
         };
         removed += rows;
         if rows < each || cleanup.kind == SCHEDULE {

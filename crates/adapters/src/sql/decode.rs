@@ -4,9 +4,10 @@ use super::driver::{Column, Row};
 use model::error::{Error, Result};
 use model::rates::Rates;
 use model::rows::{Count, CountKey};
-use model::{FileKey, Files, 
-    AppId, ChatKey, Emoji, EventId, Fingerprint, Gap, GapCause, MessageKey, Metadata, Millis,
-    Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State, Token, Uid, User,
+use model::{
+    AppId, ChatKey, Emoji, EventId, FileKey, Files, Fingerprint, Gap, GapCause, MessageKey,
+    Metadata, Millis, Number, Quota, Reaction, RetentionDays, Rev, Role, Scope, State, Token, Uid,
+    User,
 };
 use ports::StoredRequest;
 
@@ -212,12 +213,16 @@ impl<'r> ColumnReader<'r> {
 
     pub(super) fn files(&mut self) -> Result<Option<Files>> {
         let text: Option<String> = self.get()?;
-        text.map(|text| Files::try_from(text).map_err(damaged)).transpose()
+        text.map(|text| Files::try_from(text).map_err(damaged))
+            .transpose()
     }
 
     /// Reads `app_id` and `id`.
     pub(super) fn file_key(&mut self) -> Result<FileKey> {
-        Ok(FileKey { app: self.app()?, id: self.uid()?.ok_or_else(|| damaged("a file without an id"))? })
+        Ok(FileKey {
+            app: self.app()?,
+            id: self.uid()?.ok_or_else(|| damaged("a file without an id"))?,
+        })
     }
 
     pub(super) fn salt(&mut self) -> Result<[u8; 32]> {

@@ -1,9 +1,9 @@
 //! `Erasures`, and the table `erasures`.
 
-use super::file_states::{self, ATTACHED};
 use super::applications::lock_application;
 use super::decode::{ColumnReader, DELETED, LIVE, damaged, prefixed};
 use super::dialect::Dialect;
+use super::file_states::{self, ATTACHED};
 use super::list::{ListQuery, keys_only, page};
 use super::rows::MESSAGE_COLUMNS;
 use super::statement::{insert, placeholders, select_chunks};
@@ -322,8 +322,17 @@ async fn erase_rows(tx: &mut Tx, erasure: &Erasure, limit: u32, now: Millis) -> 
     let mut rows = u32::try_from(tx.run(sql, (app, user, limit)).await?).expect("at most `limit`");
     rows += u32::from(profiles::remove(tx, *app, user).await?);
     // Attached ones go with their messages, which may be of a later user with this name.
-    let condition = format!("app_id = ? AND uploader = ? AND state < {ATTACHED} AND changed_at <= ?");
-    rows += file_states::remove(tx, "files_by_uploader", &condition, (app, user, erasure.erased_at), limit, now).await?;
+    let condition =
+        format!("app_id = ? AND uploader = ? AND state < {ATTACHED} AND changed_at <= ?");
+    rows += file_states::remove(
+        tx,
+        "files_by_uploader",
+        &condition,
+        (app, user, erasure.erased_at),
+        limit,
+        now,
+    )
+    .await?;
     // Last, because it writes to the log.
     Ok(rows + members::remove_from_all(tx, *app, user, limit.saturating_sub(rows)).await?)
 }

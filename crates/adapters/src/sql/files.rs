@@ -1,23 +1,45 @@
 //! `FileRows`.
 
-use super::statement::{insert};
-use std::collections::{HashSet};
-use super::ledger::{write_ledger};
-use super::decode::{damaged, LIVE, ColumnReader};
-use super::applications::{check_application};
-use super::{Tx, SqlStore};
-use ports::{FileRow, FileRows};
-use super::file_states::{self, ATTACHED, BOUND, COLUMNS, FILE_KEY, REMOVED, UNUSED, UPLOADING, added_bytes};
+use super::applications::check_application;
+use super::decode::{ColumnReader, LIVE, damaged};
+use super::file_states::{
+    self, ATTACHED, BOUND, COLUMNS, FILE_KEY, REMOVED, UNUSED, UPLOADING, added_bytes,
+};
+use super::ledger::write_ledger;
+use super::statement::insert;
+use super::{SqlStore, Tx};
 use async_trait::async_trait;
 use model::error::{Error, Result};
-use model::{InvalidValue, AppId, ChatKey, Millis, User, Uid, Number, TenantId, File, FileKey, Files};
+use model::{
+    AppId, ChatKey, File, FileKey, Files, InvalidValue, Millis, Number, TenantId, Uid, User,
+};
+use ports::{FileRow, FileRows};
+use std::collections::HashSet;
 
 #[async_trait]
 impl FileRows for SqlStore {
-    async fn begin_upload(&self, tenant: TenantId, chat: Number, id: Uid, uploader: Option<&User>, now: Millis) -> Result<()> {
+    async fn begin_upload(
+        &self,
+        tenant: TenantId,
+        chat: Number,
+        id: Uid,
+        uploader: Option<&User>,
+        now: Millis,
+    ) -> Result<()> {
         self.write(async |tx| {
             check_application(tx, tenant).await?;
-            insert_empty(tx, FileKey { app: tenant.app(), id }, chat.get(), uploader, UPLOADING, now).await
+            insert_empty(
+                tx,
+                FileKey {
+                    app: tenant.app(),
+                    id,
+                },
+                chat.get(),
+                uploader,
+                UPLOADING,
+                now,
+            )
+            .await
         })
         .await
     }
@@ -37,10 +59,16 @@ impl FileRows for SqlStore {
 
     async fn remove_file(&self, file: FileKey, now: Millis) -> Result<()> {
         self.write(async |tx| {
-            if tx.fetch_optional(format!("SELECT state FROM files WHERE {FILE_KEY}"), file).await?.is_none() {
+            if tx
+                .fetch_optional(format!("SELECT state FROM files WHERE {FILE_KEY}"), file)
+                .await?
+                .is_none()
+            {
                 return insert_empty(tx, file, 0, None, REMOVED, now).await;
             }
-            file_states::remove(tx, "files_by_id", FILE_KEY, file, 1, now).await.map(drop)
+            file_states::remove(tx, "files_by_id", FILE_KEY, file, 1, now)
+                .await
+                .map(drop)
         })
         .await
     }
@@ -64,7 +92,14 @@ impl FileRows for SqlStore {
         }))
     }
 
-    async fn bind_files(&self, chat: ChatKey, uploader: Option<&User>, ids: &[Uid], message: Uid, now: Millis) -> Result<Vec<File>> {
+    async fn bind_files(
+        &self,
+        chat: ChatKey,
+        uploader: Option<&User>,
+        ids: &[Uid],
+        message: Uid,
+        now: Millis,
+    ) -> Result<Vec<File>> {
         self.write(async |tx| {
             let mut files = Vec::new();
             for id in ids {
@@ -76,15 +111,27 @@ impl FileRows for SqlStore {
     }
 
     async fn free_files(&self, tenant: TenantId, message: Uid) -> Result<()> {
-        let sql = format!("UPDATE files SET state = {UNUSED}, message_uid = NULL WHERE app_id = ? AND message_uid = ? AND state = {BOUND}");
+        let sql = format!(
+            "UPDATE files SET state = {UNUSED}, message_uid = NULL WHERE app_id = ? AND message_uid = ? AND state = {BOUND}"
+        );
         self.update_one(sql, (tenant, message)).await.map(drop)
     }
 
-    async fn has_bound_files(&self, before: Millis) -> Result<bool> { Ok(!self.files_in_state(BOUND, &[], 1, before).await?.is_empty()) }
+    async fn has_bound_files(&self, before: Millis) -> Result<bool> {
+        Ok(!self.files_in_state(BOUND, &[], 1, before).await?.is_empty())
+    }
 
-async fn free_old_files(&self, limit: u32, before: Millis, except: &HashSet<AppId>, now: Millis) -> Result<u32> {
+    async fn free_old_files(
+        &self,
+        limit: u32,
+        before: Millis,
+        except: &HashSet<AppId>,
+        now: Millis,
+    ) -> Result<u32> {
         let except = Vec::from_iter(except);
-        let sql = format!("UPDATE files SET state = {UNUSED}, message_uid = NULL, changed_at = ? WHERE {FILE_KEY} AND state = {BOUND} AND changed_at < ?");
+        let sql = format!(
+            "UPDATE files SET state = {UNUSED}, message_uid = NULL, changed_at = ? WHERE {FILE_KEY} AND state = {BOUND} AND changed_at < ?"
+        );
         let mut freed = 0;
         for file in self.files_in_state(BOUND, &except, limit, before).await? {
             freed += u32::from(self.update_one(&sql, (now, file, before)).await?);
@@ -96,9 +143,16 @@ async fn free_old_files(&self, limit: u32, before: Millis, except: &HashSet<AppI
         let condition = format!("{FILE_KEY} AND state = ? AND changed_at < ?");
         let mut removed = 0;
         for state in [UPLOADING, UNUSED] {
-            for file in self.files_in_state(state, &[], limit - removed, before).await? {
+            for file in self
+                .files_in_state(state, &[], limit - removed, before)
+                .await?
+            {
                 let values = (file, state, before);
-                removed += self.write(async |tx| file_states::remove(tx, "files_by_id", &condition, values, 1, now).await).await?;
+                removed += self
+                    .write(async |tx| {
+                        file_states::remove(tx, "files_by_id", &condition, values, 1, now).await
+                    })
+                    .await?;
             }
         }
         Ok(removed)
@@ -109,59 +163,124 @@ async fn free_old_files(&self, limit: u32, before: Millis, except: &HashSet<AppI
     }
 
     async fn forget_file(&self, file: FileKey) -> Result<()> {
-        self.update_one(format!("DELETE FROM files WHERE {FILE_KEY} AND state = {REMOVED}"), file).await.map(drop)
+        self.update_one(
+            format!("DELETE FROM files WHERE {FILE_KEY} AND state = {REMOVED}"),
+            file,
+        )
+        .await
+        .map(drop)
     }
 
     async fn file_sizes(&self, from: Option<FileKey>, limit: u32) -> Result<Vec<(FileKey, u64)>> {
-        let select = |condition| format!("SELECT app_id, id, size FROM files WHERE {condition} ORDER BY app_id, id LIMIT ?");
+        let select = |condition| {
+            format!(
+                "SELECT app_id, id, size FROM files WHERE {condition} ORDER BY app_id, id LIMIT ?"
+            )
+        };
         let mut rows = match from {
-            Some(from) => self.fetch_all(select("app_id = ? AND id >= ?"), (from, limit)).await?,
+            Some(from) => {
+                self.fetch_all(select("app_id = ? AND id >= ?"), (from, limit))
+                    .await?
+            }
             None => Vec::new(),
         };
         if rows.len() < limit as usize {
             let after = from.map_or(i64::MIN, |from| from.app.get());
-            rows.extend(self.fetch_all(select("app_id > ?"), (after, u64::from(limit) - rows.len() as u64)).await?);
+            rows.extend(
+                self.fetch_all(
+                    select("app_id > ?"),
+                    (after, u64::from(limit) - rows.len() as u64),
+                )
+                .await?,
+            );
         }
-        rows.iter().map(ColumnReader::over).map(|mut row| Ok((row.file_key()?, row.count()?))).collect()
+        rows.iter()
+            .map(ColumnReader::over)
+            .map(|mut row| Ok((row.file_key()?, row.count()?)))
+            .collect()
     }
 }
 
 impl SqlStore {
     /// Those that have had it since before `before`, the oldest first.
-    async fn files_in_state(&self, state: i64, except: &[&AppId], limit: u32, before: Millis) -> Result<Vec<FileKey>> {
+    async fn files_in_state(
+        &self,
+        state: i64,
+        except: &[&AppId],
+        limit: u32,
+        before: Millis,
+    ) -> Result<Vec<FileKey>> {
         let others = " AND app_id <> ?".repeat(except.len());
-        let sql = format!("SELECT app_id, id, changed_at FROM files WHERE state = ? AND changed_at < ?{others} ORDER BY changed_at LIMIT ?");
+        let sql = format!(
+            "SELECT app_id, id, changed_at FROM files WHERE state = ? AND changed_at < ?{others} ORDER BY changed_at LIMIT ?"
+        );
         let rows = self.fetch_all(sql, (state, before, except, limit)).await?;
-        rows.iter().map(|row| ColumnReader::over(row).file_key()).collect()
+        rows.iter()
+            .map(|row| ColumnReader::over(row).file_key())
+            .collect()
     }
 }
 
-async fn insert_empty(tx: &mut Tx, file: FileKey, chat: u64, uploader: Option<&User>, state: i64, now: Millis) -> Result<()> {
+async fn insert_empty(
+    tx: &mut Tx,
+    file: FileKey,
+    chat: u64,
+    uploader: Option<&User>,
+    state: i64,
+    now: Millis,
+) -> Result<()> {
     let nothing = (None::<Uid>, None::<Files>, 0_i64);
-    tx.run(insert("files", &COLUMNS, 1), (file, chat, uploader.cloned(), nothing, state, now)).await.map(drop)
+    tx.run(
+        insert("files", &COLUMNS, 1),
+        (file, chat, uploader.cloned(), nothing, state, now),
+    )
+    .await
+    .map(drop)
 }
 
 fn description(row: &mut ColumnReader<'_>) -> Result<File> {
-    row.files()?.and_then(|files| files.list().pop()).ok_or_else(|| damaged("a file"))
+    row.files()?
+        .and_then(|files| files.list().pop())
+        .ok_or_else(|| damaged("a file"))
 }
 
-async fn bind(tx: &mut Tx, chat: ChatKey, uploader: Option<&User>, id: Uid, message: Uid, now: Millis) -> Result<File> {
-    let refuse = |problem: &str, fix| Err(Error::invalid("files", InvalidValue::new(format!("has {id}, which {problem}"), fix)));
+async fn bind(
+    tx: &mut Tx,
+    chat: ChatKey,
+    uploader: Option<&User>,
+    id: Uid,
+    message: Uid,
+    now: Millis,
+) -> Result<File> {
+    let refuse = |problem: &str, fix| {
+        Err(Error::invalid(
+            "files",
+            InvalidValue::new(format!("has {id}, which {problem}"), fix),
+        ))
+    };
     let sql = format!(
         "SELECT uploader, description, message_uid FROM files WHERE {FILE_KEY} AND chat_number = ? AND description IS NOT NULL{}",
         tx.dialect().lock
     );
     let row = tx.fetch_optional(sql, (chat.app, id, chat.number)).await?;
     let mut row = row.as_ref().map(ColumnReader::over);
-    let of = row.as_mut().map(|row| row.text(User::from_stored)).transpose()?;
+    let of = row
+        .as_mut()
+        .map(|row| row.text(User::from_stored))
+        .transpose()?;
     let Some(mut row) = row.filter(|_| of == Some(uploader.cloned())) else {
-        return refuse("you have not uploaded to this chat, or which was removed", "upload the file with POST ../files, and send it within a day");
+        return refuse(
+            "you have not uploaded to this chat, or which was removed",
+            "upload the file with POST ../files, and send it within a day",
+        );
     };
     let file = description(&mut row)?;
     if row.uid()?.is_some_and(|other| other != message) {
         return refuse("belongs to another message", "upload the file again");
     }
-    let sql = format!("UPDATE files SET state = {BOUND}, message_uid = ?, changed_at = ? WHERE {FILE_KEY} AND state < {ATTACHED}");
+    let sql = format!(
+        "UPDATE files SET state = {BOUND}, message_uid = ?, changed_at = ? WHERE {FILE_KEY} AND state < {ATTACHED}"
+    );
     tx.run(sql, (message, now, chat.app, id)).await?;
     Ok(file)
 }

@@ -5,9 +5,9 @@
 //! writers are not blocked.
 
 use super::decode::{ColumnReader, DELETED, KIND_MESSAGES, LIVE, REMOVED, damaged};
-use super::{file_states, SqlStore, Tx};
+use super::{SqlStore, Tx, file_states};
 use model::error::Result;
-use model::{clock, AppId, Millis};
+use model::{AppId, Millis, clock};
 
 /// Every table with rows that belong to an application, except `applications`, with its primary
 /// key. Upkeep that finds a row in one of them needs only the tables before it, so they are copied
@@ -106,9 +106,10 @@ impl SqlStore {
 async fn remove(tx: &mut Tx, app: AppId, limit: u32) -> Result<u32> {
     let mut left = limit;
     // Their rows stay until their bytes are deleted.
- left -= file_states::remove(tx, "files_by_chat", "app_id = ?", app, left, clock::now()).await?;
-for (table, primary_key) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
-        let condition = match table { "files" => continue,
+    left -= file_states::remove(tx, "files_by_chat", "app_id = ?", app, left, clock::now()).await?;
+    for (table, primary_key) in TABLES_OF_AN_APPLICATION.into_iter().rev() {
+        let condition = match table {
+            "files" => continue,
             "counts" => "kind IN (0, 1, 2, 3) AND app_id = ?",
             _ => "app_id = ?",
         };

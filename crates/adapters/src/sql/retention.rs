@@ -8,7 +8,7 @@ use super::decode::{ColumnReader, LIVE};
 use super::keys::{CHAT_KEY, SCOPE_KEY};
 use super::rows::MESSAGE_TEXTS;
 use super::tx::Session;
-use super::{file_states, SqlStore, Tx, cleanups, writer};
+use super::{SqlStore, Tx, cleanups, file_states, writer};
 use async_trait::async_trait;
 use model::error::Result;
 use model::rows::{Count, CountKey, LedgerEntry, Plan, Reply};
@@ -190,7 +190,8 @@ async fn remove_messages(tx: &mut Tx, last: MessageKey, plan: &mut Plan) -> Resu
         tx.dialect().lock
     );
     let rows = tx.fetch_all(sql, last).await?;
-    let (chat, mut removed) = (last.chat, Count::default()); let (mut live, mut uids) = (Vec::new(), Vec::new());
+    let (chat, mut removed) = (last.chat, Count::default());
+    let (mut live, mut uids) = (Vec::new(), Vec::new());
     for row in &rows {
         let mut row = ColumnReader::over(row);
         let (number, Some(uid), State::Live) = (row.number()?, row.uid()?, row.state()?) else {
@@ -201,13 +202,15 @@ async fn remove_messages(tx: &mut Tx, last: MessageKey, plan: &mut Plan) -> Resu
             *plan.message_counts.entry((to, None)).or_default() -= 1;
         }
         removed += row.n_and_bytes()?;
-        live.push(chat.message(number));uids.push((chat.app, uid));
+        live.push(chat.message(number));
+        uids.push((chat.app, uid));
     }
     plan.ledger.push(LedgerEntry {
         counted: CountKey::MessagesOf(chat),
         change: Count::default() - removed,
     });
-    cleanups::add_messages(tx, live).await?;file_states::remove_of_messages(tx, uids).await?;
+    cleanups::add_messages(tx, live).await?;
+    file_states::remove_of_messages(tx, uids).await?;
     tx.run(format!("DELETE FROM messages WHERE {UP_TO}"), last)
         .await?;
     for (table, end) in [("number_gaps", "hi"), ("number_jumps", "at")] {

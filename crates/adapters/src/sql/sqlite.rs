@@ -6,8 +6,8 @@
 
 mod dialect;
 
-use super::decode::{ColumnReader};
-use super::driver::{Row, Pool};
+use super::decode::ColumnReader;
+use super::driver::{Pool, Row};
 use super::restore::{RaisedSequences, raise_every_sequence};
 use super::{Backend, SqlStore};
 use crate::identity::Identity;
@@ -194,10 +194,14 @@ pub async fn backup(file: &Path, target: &Path) -> Result<()> {
 pub async fn files_of(database: &Path) -> Result<Vec<(FileKey, u64)>> {
     let reading = async {
         let mut conn = SqliteConnection::connect_with(&options(database)).await?;
-        let rows = conn.fetch_all("SELECT app_id, id, size FROM files WHERE size > 0").await?;
+        let rows = conn
+            .fetch_all("SELECT app_id, id, size FROM files WHERE size > 0")
+            .await?;
         conn.close().await.map(|()| rows)
     };
-    let rows = reading.await.map_err(|error| Error::unavailable("SQLite database", error))?;
+    let rows = reading
+        .await
+        .map_err(|error| Error::unavailable("SQLite database", error))?;
     let file = |row: Row| {
         let mut row = ColumnReader::over(&row);
         Ok((row.file_key()?, row.count()?))

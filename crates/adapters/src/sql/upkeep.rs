@@ -259,7 +259,9 @@ fn other_bytes(counted: CountKey) -> String {
         CountKey::ChatsOf(_) => sum("profiles", PROFILE_TEXTS, ""),
         CountKey::MessagesOf(_) => {
             let in_chat = " AND o.chat_number = ?";
-            format!(" + COALESCE((SELECT SUM(o.size) FROM files o WHERE o.app_id = a.app_id{in_chat}), 0)") + &sum("members", MEMBER_TEXTS, in_chat)
+            format!(
+                " + COALESCE((SELECT SUM(o.size) FROM files o WHERE o.app_id = a.app_id{in_chat}), 0)"
+            ) + &sum("members", MEMBER_TEXTS, in_chat)
                 + &sum(
                     "reactions",
                     REACTION_TEXTS,

@@ -14,7 +14,10 @@ use super::rows::{CHAT_COLUMNS, MESSAGE_COLUMNS};
 use super::sequences::next_number;
 use super::statement::{any_of, by_uids, insert, insert_chunks, placeholders, select_chunks};
 use super::watermarks::explained;
-use super::{file_states, SqlStore, Tx, activity, cleanups, erasures, message_counts, purge_cursors, reactions};
+use super::{
+    SqlStore, Tx, activity, cleanups, erasures, file_states, message_counts, purge_cursors,
+    reactions,
+};
 use super::{members, truncations};
 use async_trait::async_trait;
 use model::error::Result;
@@ -223,7 +226,9 @@ pub(super) async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
         new_reactions,
         changed_reactions,
         new_replies,
-        deleted_replies, with_files, message_counts,
+        deleted_replies,
+        with_files,
+        message_counts,
         activity,
         truncations,
         ledger,
@@ -270,10 +275,18 @@ pub(super) async fn write(tx: &mut Tx, plan: &Plan) -> Result<()> {
     message_counts::add(tx, message_counts).await?;
     let messages = new_messages.iter().chain(changed_messages);
     let deleted = messages.filter(|row| row.state == State::Deleted);
- cleanups::add_messages(tx, deleted.clone().map(|row| row.key).collect()).await?;
- file_states::remove_of_messages(tx, deleted.filter_map(|row| Some((row.key.chat.app, row.uid?))).collect()).await?;
- for message in with_files { file_states::attach(tx, message).await?; }
-for chunk in insert_chunks(preconditions, |_| 40) {
+    cleanups::add_messages(tx, deleted.clone().map(|row| row.key).collect()).await?;
+    file_states::remove_of_messages(
+        tx,
+        deleted
+            .filter_map(|row| Some((row.key.chat.app, row.uid?)))
+            .collect(),
+    )
+    .await?;
+    for message in with_files {
+        file_states::attach(tx, message).await?;
+    }
+    for chunk in insert_chunks(preconditions, |_| 40) {
         let columns = ["app_id", "chat_number", "rev", "held", "checked_at"];
         let sql = insert("preconditions", &columns, chunk.len());
         tx.run(sql, chunk).await?;

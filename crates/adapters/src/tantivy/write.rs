@@ -129,20 +129,33 @@ impl Writer {
 }
 
 /// Rewrites each segment that has deleted documents, and removes the old files. Writes go on
-/// meanwhile, so a merge of theirs can make this fail.
+/// meanwhile.
 pub(super) fn expunge<W: DerefMut<Target = Writer>>(
     lock: impl Fn() -> W,
     reader: &IndexReader,
 ) -> tantivy::Result<()> {
-    let segments = lock().index.searchable_segment_metas()?;
-    // An id only, because a segment's files stay as long as its description does.
-    let segments = segments
-        .into_iter()
-        .filter(SegmentMeta::has_deletes)
-        .map(|segment| segment.id());
-    for segment in Vec::from_iter(segments) {
-        let merging = lock().writer()?.merge(&[segment]);
-        merging.wait()?;
+    // Ids only, because a segment's files stay as long as its description does.
+    let with_deletes = || -> tantivy::Result<Vec<_>> {
+        let segments = lock().index.searchable_segment_metas()?.into_iter();
+        Ok(segments
+            .filter(SegmentMeta::has_deletes)
+            .map(|segment| segment.id())
+            .collect())
+    };
+    // Another merge may replace a segment first, and has its deleted documents if it began earlier.
+    for _ in 0..2 {
+        let mut was_replaced = false;
+        for segment in with_deletes()? {
+            let merging = lock().writer()?.merge(&[segment]);
+            match merging.wait() {
+                Ok(_) => {}
+                Err(error) if with_deletes()?.contains(&segment) => return Err(error),
+                Err(_) => was_replaced = true,
+            }
+        }
+        if !was_replaced {
+            break;
+        }
     }
     reader.reload()?;
     let mut writer = lock();

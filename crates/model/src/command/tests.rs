@@ -7,7 +7,8 @@ use proptest::prelude::*;
 
 fn edit(name: Option<Option<Name>>) -> Envelope {
     let key = AppId::from_stored(7).chat(Number::new(9).unwrap());
-    let command = EditChat {retention_days: None,
+    let command = EditChat {
+        retention_days: None,
         key,
         rev: Rev::from_stored(3),
         name,

@@ -10,21 +10,35 @@ pub struct FileContent {
 impl FileContent {
     pub fn of(start: &[u8]) -> Self {
         let media_type = media_type(start);
-        let size = imagesize::blob_size(start).ok().filter(|_| media_type.starts_with("image/"));
-        let dimensions = size.and_then(|size| size.width.try_into().ok().zip(size.height.try_into().ok()));
-        Self { media_type, dimensions }
+        let size = imagesize::blob_size(start)
+            .ok()
+            .filter(|_| media_type.starts_with("image/"));
+        let dimensions =
+            size.and_then(|size| size.width.try_into().ok().zip(size.height.try_into().ok()));
+        Self {
+            media_type,
+            dimensions,
+        }
     }
 }
 
 fn media_type(start: &[u8]) -> &'static str {
     let found = infer::get(start);
     // It may end within a character.
-    let is_utf8 = std::str::from_utf8(start).map_or_else(|error| error.error_len().is_none(), |_| true);
-    let is_text = is_utf8 && !start.iter().any(|byte| byte.is_ascii_control() && !b"\t\n\x0c\r\x1b".contains(byte));
+    let is_utf8 =
+        std::str::from_utf8(start).map_or_else(|error| error.error_len().is_none(), |_| true);
+    let is_text = is_utf8
+        && !start
+            .iter()
+            .any(|byte| byte.is_ascii_control() && !b"\t\n\x0c\r\x1b".contains(byte));
     match found {
         // Some formats are known by two letters, with which a text can begin, too.
-        Some(found) if !is_text || found.matcher_type() == infer::MatcherType::Text => found.mime_type(),
-        Some(found) if matches!(found.mime_type(), "application/pdf" | "application/rtf") => found.mime_type(),
+        Some(found) if !is_text || found.matcher_type() == infer::MatcherType::Text => {
+            found.mime_type()
+        }
+        Some(found) if matches!(found.mime_type(), "application/pdf" | "application/rtf") => {
+            found.mime_type()
+        }
         _ if is_text => "text/plain",
         _ => "application/octet-stream",
     }
@@ -37,8 +51,29 @@ mod tests {
     #[test]
     fn the_type_comes_from_the_bytes() {
         let gif = b"GIF89a\x03\x00\x02\x00\x00\x00\x00;";
-        assert_eq!(FileContent::of(gif), FileContent { media_type: "image/gif", dimensions: Some((3, 2)) });
-        let files: [&[u8]; 5] = [b"BMW and MZ", b"%PDF-1.7\n", b"<html><p>", b"caf\xc3", b"\x00\x01\x02"];
-        assert_eq!(files.map(media_type), ["text/plain", "application/pdf", "text/html", "text/plain", "application/octet-stream"]);
+        assert_eq!(
+            FileContent::of(gif),
+            FileContent {
+                media_type: "image/gif",
+                dimensions: Some((3, 2))
+            }
+        );
+        let files: [&[u8]; 5] = [
+            b"BMW and MZ",
+            b"%PDF-1.7\n",
+            b"<html><p>",
+            b"caf\xc3",
+            b"\x00\x01\x02",
+        ];
+        assert_eq!(
+            files.map(media_type),
+            [
+                "text/plain",
+                "application/pdf",
+                "text/html",
+                "text/plain",
+                "application/octet-stream"
+            ]
+        );
     }
 }

@@ -24,10 +24,17 @@ pub async fn run_pass(ports: &WorkerPorts, now: Millis, budget: Duration) -> Res
         return Ok(0);
     };
     free_bound_files(ports, now, budget).await?;
-    let unused = || none_if_zero(retry(|| rows.remove_unused_files(FILES_PER_STEP, now.plus(-UNUSED_MS), now)));
+    let unused = || {
+        none_if_zero(retry(|| {
+            rows.remove_unused_files(FILES_PER_STEP, now.plus(-UNUSED_MS), now)
+        }))
+    };
     repeat_within(budget, unused).await?;
     // A backup that the journal can bring up to date may still have their messages.
-    let keep = ports.journal.as_ref().map_or(0, |it| it.journal.limits().max_age_seconds);
+    let keep = ports
+        .journal
+        .as_ref()
+        .map_or(0, |it| it.journal.limits().max_age_seconds);
     let before = now.minus(Duration::from_secs(keep));
     repeat_within(budget, || none_if_zero(delete_bytes(rows, store, before))).await
 }
@@ -35,22 +42,42 @@ pub async fn run_pass(ports: &WorkerPorts, now: Millis, budget: Duration) -> Res
 /// Frees the files of messages that were never queued, by the rule that makes their numbers gaps.
 async fn free_bound_files(ports: &WorkerPorts, now: Millis, budget: Duration) -> Result<u64> {
     // Without such a file, the broker is not asked.
- if !ports.store.has_bound_files(now.plus(-GRACE_MS)).await? { return Ok(0); }
-let backlog = ports.subscriber.backlog().await?;
-    let before = backlog.oldest_accepted_at.unwrap_or(now).min(now).plus(-GRACE_MS);
+    if !ports.store.has_bound_files(now.plus(-GRACE_MS)).await? {
+        return Ok(0);
+    }
+    let backlog = ports.subscriber.backlog().await?;
+    let before = backlog
+        .oldest_accepted_at
+        .unwrap_or(now)
+        .min(now)
+        .plus(-GRACE_MS);
     let except = &backlog.apps_with_dead_letters;
-    repeat_within(budget, || none_if_zero(retry(|| ports.store.free_old_files(FILES_PER_STEP, before, except, now)))).await
+    repeat_within(budget, || {
+        none_if_zero(retry(|| {
+            ports
+                .store
+                .free_old_files(FILES_PER_STEP, before, except, now)
+        }))
+    })
+    .await
 }
 
 async fn delete_bytes(rows: &dyn FileRows, store: &dyn FileStore, before: Millis) -> Result<u32> {
     let files = rows.removed_files(FILES_PER_STEP, before).await?;
     let count = u32::try_from(files.len()).expect("they are at most `FILES_PER_STEP`");
     let delete = |file| async move {
-        store.remove(file).await.inspect_err(|_| metrics::file_store_error())?;
+        store
+            .remove(file)
+            .await
+            .inspect_err(|_| metrics::file_store_error())?;
         metrics::file_removed();
         retry(|| rows.forget_file(file)).await
     };
-    stream::iter(files).map(delete).buffer_unordered(CONCURRENT_REMOVALS).try_collect::<()>().await?;
+    stream::iter(files)
+        .map(delete)
+        .buffer_unordered(CONCURRENT_REMOVALS)
+        .try_collect::<()>()
+        .await?;
     Ok(count)
 }
 
@@ -72,13 +99,22 @@ pub async fn audit(rows: &dyn FileRows, store: &dyn FileStore) -> Result<FileAud
         page.truncate(AUDIT_ROWS as usize);
         audit.rows += page.len() as u64;
         // The size by its row, and by the store.
-        let mut sizes: BTreeMap<_, _> = page.into_iter().map(|(file, size)| (file, (Some(size), 0))).collect();
-        let is_in_page = |item: &Result<(FileKey, u64)>| item.as_ref().map_or(true, |(file, _)| from.is_none_or(|next| *file < next));
+        let mut sizes: BTreeMap<_, _> = page
+            .into_iter()
+            .map(|(file, size)| (file, (Some(size), 0)))
+            .collect();
+        let is_in_page = |item: &Result<(FileKey, u64)>| {
+            item.as_ref()
+                .map_or(true, |(file, _)| from.is_none_or(|next| *file < next))
+        };
         while let Some(item) = std::pin::Pin::new(&mut stored).next_if(is_in_page).await {
             let (file, size) = item?;
             sizes.entry(file).or_default().1 += size;
         }
-        for (file, _) in sizes.into_iter().filter(|(_, (of_row, stored))| *of_row != Some(*stored) && *of_row != Some(0)) {
+        for (file, _) in sizes
+            .into_iter()
+            .filter(|(_, (of_row, stored))| *of_row != Some(*stored) && *of_row != Some(0))
+        {
             let before = size_by_row(rows, file).await?;
             let stored = store.size(file).await?;
             match size_by_row(rows, file).await? {
@@ -95,16 +131,29 @@ pub async fn audit(rows: &dyn FileRows, store: &dyn FileStore) -> Result<FileAud
 }
 
 async fn size_by_row(rows: &dyn FileRows, file: FileKey) -> Result<Option<u64>> {
-    Ok(rows.file_sizes(Some(file), 1).await?.pop().filter(|(found, _)| *found == file).map(|(_, size)| size))
+    Ok(rows
+        .file_sizes(Some(file), 1)
+        .await?
+        .pop()
+        .filter(|(found, _)| *found == file)
+        .map(|(_, size)| size))
 }
 
 /// Copies these files, which have these sizes. Returns how many of them `from` does not have.
-pub async fn copy(files: &[(FileKey, u64)], from: &dyn FileStore, to: &dyn FileStore, progress: &mut (dyn FnMut(usize) + Send)) -> Result<usize> {
+pub async fn copy(
+    files: &[(FileKey, u64)],
+    from: &dyn FileStore,
+    to: &dyn FileStore,
+    progress: &mut (dyn FnMut(usize) + Send),
+) -> Result<usize> {
     let mut missing = 0;
     for (done, &(file, size)) in files.iter().enumerate() {
         progress(done);
         for (part, start) in (0..).zip((0..size).step_by(PART_BYTES)) {
-            let chunks = match from.get(file, start..size.min(start + PART_BYTES as u64)).await {
+            let chunks = match from
+                .get(file, start..size.min(start + PART_BYTES as u64))
+                .await
+            {
                 Err(Error::NotFound) => {
                     to.remove(file).await?;
                     missing += 1;

@@ -616,7 +616,10 @@ fn set_fields(
     );
     let would_be_empty =
         |content: &Content| Message::would_be_empty(content, row.metadata.as_ref());
-    if row.is_live() && row.fixed.files.is_none() && row.content.as_ref().is_some_and(would_be_empty) {
+    if row.is_live()
+        && row.fixed.files.is_none()
+        && row.content.as_ref().is_some_and(would_be_empty)
+    {
         (row.content, row.metadata) = before;
     }
 }

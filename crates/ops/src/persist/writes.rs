@@ -68,7 +68,10 @@ impl<'a> Writes<'a> {
             row.count() - old.map(MessageRow::count).unwrap_or_default(),
         );
         if row.uid.is_some() && old.is_none_or(|old| old.uid.is_none()) {
-            self.add_activity(chat, row.key.number.get(), row.created_at);self.plan.with_files.extend(row.fixed.files.is_some().then(|| row.clone()));
+            self.add_activity(chat, row.key.number.get(), row.created_at);
+            self.plan
+                .with_files
+                .extend(row.fixed.files.is_some().then(|| row.clone()));
         }
         match (old.and_then(MessageRow::reply), row.reply()) {
             (None, Some(reply)) => {

@@ -129,9 +129,18 @@ pub(super) fn origin(text: &str) -> Result<String, String> {
 
 pub(super) fn media_type(text: &str) -> Result<String, String> {
     let text = text.trim().to_ascii_lowercase();
-    let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".+-".contains(&byte));
-    let valid = text.split_once('/').is_some_and(|(kind, subtype)| is_name(kind) && (subtype == "*" || is_name(subtype)));
-    valid.then_some(text).ok_or_else(|| "not a media type such as application/pdf or image/*".to_owned())
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b".+-_".contains(&byte))
+    };
+    let valid = text
+        .split_once('/')
+        .is_some_and(|(kind, subtype)| is_name(kind) && (subtype == "*" || is_name(subtype)));
+    valid
+        .then_some(text)
+        .ok_or_else(|| "not a media type such as application/pdf or image/*".to_owned())
 }
 
 pub(super) fn path_prefix(text: &str) -> Result<String, String> {

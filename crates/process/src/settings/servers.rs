@@ -125,7 +125,10 @@ pub enum Server {
     Mysql,
     Rabbitmq,
     Redis,
-    Elasticsearch, S3, Otlp }
+    Elasticsearch,
+    S3,
+    Otlp,
+}
 
 fn numbering() -> impl TypedValueParser<Value = Numbering> {
     PossibleValuesParser::new(["redis", "mysql"]).map(|name| match name.as_str() {
@@ -154,9 +157,14 @@ impl ServerSettings {
                 plaintext: self.tls_insecure.contains(&server),
             };
             let (scheme, port) = match tls.strip_suffix('s') {
-                                Some(plain) if trust.plaintext => {
-                    (plain, match server { Server::Rabbitmq => port + 1, Server::S3 => 80, _ => port })
-                }
+                Some(plain) if trust.plaintext => (
+                    plain,
+                    match server {
+                        Server::Rabbitmq => port + 1,
+                        Server::S3 => 80,
+                        _ => port,
+                    },
+                ),
                 _ => (tls, port),
             };
             let url = complete_url(url, scheme, port);
@@ -209,7 +217,7 @@ impl ServerSettings {
             9200,
         );
         let s3 = endpoint("CHAT_S3_URL", &self.s3_url, Server::S3, "https", 443);
-let otlp = endpoint(
+        let otlp = endpoint(
             "CHAT_OTLP_ENDPOINT",
             &self.otlp_endpoint,
             Server::Otlp,
@@ -223,7 +231,10 @@ let otlp = endpoint(
                     rabbitmq,
                     rabbitmq_management,
                     redis,
-                    elasticsearch, s3, otlp, key_prefix: self.key_prefix.clone(),
+                    elasticsearch,
+                    s3,
+                    otlp,
+                    key_prefix: self.key_prefix.clone(),
                     mysql_connections: self.mysql_connections,
                     numbering: self.numbering,
                     partitions: self.partitions,
@@ -248,7 +259,8 @@ let otlp = endpoint(
             Server::Rabbitmq => &self.rabbitmq_ca_file,
             Server::Redis => &self.redis_ca_file,
             Server::Elasticsearch => &self.elasticsearch_ca_file,
-            Server::S3 => &self.s3_ca_file,Server::Otlp => &None,
+            Server::S3 => &self.s3_ca_file,
+            Server::Otlp => &None,
         };
         own.as_ref().or(self.tls_ca_file.as_ref())
     }

@@ -1,8 +1,8 @@
 //! Metrics of files.
 
-use crate::declare::{counter,};
+use crate::declare::counter;
 use crate::declare_metrics;
-use prometheus::{ IntCounter,};
+use prometheus::IntCounter;
 
 declare_metrics!(
     static UPLOADED_BYTES: IntCounter = counter(

@@ -146,3 +146,19 @@ pub(crate) async fn one_batch_may_hold_a_message_many_times(search: Arc<dyn Sear
     assert_eq!(tenant.entries(1).await.len(), 1);
     tenant.write(&[]).await;
 }
+
+pub(crate) async fn a_forgotten_message_leaves_nothing_and_an_expunge_keeps_the_others(
+    search: Arc<dyn Search>,
+) {
+    let tenant = Tenant::new(&search);
+    let [gone, stays, never] =
+        [(1, 1), (1, 2), (1, 3)].map(|position| tenant.message(position, "word"));
+    tenant.put([edited(&gone, 5, "word"), stays]).await;
+    tenant.expect("word", &[(1, 1), (1, 2)]).await;
+    tenant
+        .write(&[&gone, &never].map(|message| IndexWrite::Forget(message.entry)))
+        .await;
+    tenant.expect("word", &[(1, 2)]).await;
+    retry(|| search.expunge()).await;
+    tenant.expect("word", &[(1, 2)]).await;
+}

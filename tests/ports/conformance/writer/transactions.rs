@@ -130,6 +130,7 @@ pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
         external_keys: [].into(),
         members: [].into(),
         reactions: [].into(),
+        users: [].into(),
         apps: [tenant.app(), AppId::from_random(rand::random())].into(),
         chats: [tenant.chat(2), tenant.chat(3)].into(),
         parents: [tenant.chat(1), tenant.chat(4)].into(),
@@ -154,7 +155,7 @@ pub(crate) async fn a_plan_sees_exactly_the_rows_of_its_keys(store: Store) {
     };
     assert_eq!(seen.apps, [(tenant.app(), State::Live)].into());
     assert_eq!(seen.chats.keys().collect::<Vec<_>>(), [&tenant.chat(2)]);
-    assert_eq!(seen.parents, [tenant.chat(1)].into());
+    assert_eq!(seen.parents, [(tenant.chat(1), 0)].into());
     let checked = (tenant.chat(1), Rev::from_stored(2));
     assert_eq!(seen.preconditions, [(checked, true)].into());
     let messages: BTreeSet<_> = seen.messages.keys().copied().collect();

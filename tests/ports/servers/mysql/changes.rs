@@ -31,7 +31,7 @@ impl Writer for AutoIncrementLog {
     async fn apply(&self, keys: &Keys, plan: &Planner<'_>) -> Result<Plan> {
         let existing = ExistingRows {
             apps: keys.apps.iter().map(|app| (*app, State::Live)).collect(),
-            parents: keys.parents.iter().copied().collect(),
+            parents: keys.parents.iter().map(|chat| (*chat, 0)).collect(),
             ..ExistingRows::default()
         };
         let plan = plan(&existing);

@@ -37,7 +37,8 @@ pub(super) async fn create_chat(store: &SqlStore) -> Command {
         number: Number::new(1).unwrap(),
     };
     store.create_application(application).await.unwrap();
-    Command::CreateChat(CreateChat {retention_days: None,
+    Command::CreateChat(CreateChat {
+        retention_days: None,
         key,
         uid: Uid::from_digest(rand::random()),
         fingerprint: None,

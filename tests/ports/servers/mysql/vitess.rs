@@ -20,10 +20,13 @@ const ON_ALL_SHARDS: &[&str] = &[
     // The application is not known yet. Redis keeps the answer for a token.
     "token = ?",
     "FROM applications WHERE idem_key = ?",
+    // The URL of a file names no application.
+    "WHERE f.id = ?",
     // Lists for the administrator, and audits.
     "FROM applications WHERE state = 0",
     "ORDER BY a.created_at, a.app_id LIMIT ?",
     "ORDER BY app_id, number LIMIT ?",
+    "ORDER BY app_id, id LIMIT ?",
     "ORDER BY c.app_id, c.number LIMIT ?",
     "ORDER BY m.app_id, m.chat_number, m.number LIMIT ?",
     // Upkeep and the workers for webhooks look for work.
@@ -41,6 +44,11 @@ const ON_ALL_SHARDS: &[&str] = &[
     "WHERE w.seen_at = ? LIMIT ?",
     "ORDER BY g.app_id, g.kind, g.chat_number, g.lo LIMIT ?",
     "ORDER BY w.next_attempt_at LIMIT ?",
+    "FROM truncations WHERE due_at <= ?",
+    "WHERE e.done_at IS NULL",
+    "FROM erasures WHERE done_at < ?",
+    "FROM files WHERE state = ?",
+    "FROM changes WHERE noted_at < ?",
     // The journal is compared with all shards.
     " journal_cursor",
     "FROM commits WHERE id",

@@ -29,7 +29,8 @@ pub(crate) fn message(n: u64) -> Envelope {
 }
 
 pub(crate) fn new_chat(n: u64) -> Envelope {
-    envelope(Command::CreateChat(CreateChat {retention_days: None,
+    envelope(Command::CreateChat(CreateChat {
+        retention_days: None,
         key: chat(n),
         uid: Uid::from_digest(u128::from(n).to_be_bytes()),
         fingerprint: None,

@@ -105,7 +105,8 @@ mod tests {
             expires_at: None,
             revoked_at,
         };
-        let tenant = ApplicationRecord {erased_at: model::Millis::new(0),
+        let tenant = ApplicationRecord {
+            erased_at: model::Millis::new(0),
             app: AppId::from_stored(9),
             token: Token::from_random([5; 16]),
             idem_salt: [1; 32],

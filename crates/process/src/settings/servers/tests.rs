@@ -244,7 +244,7 @@ fn other_words_are_refused() {
     for (flag, why) in [
         (
             "--tls-insecure=yes",
-            "[possible values: mysql, rabbitmq, redis, elasticsearch, otlp]",
+            "[possible values: mysql, rabbitmq, redis, elasticsearch, s3, otlp]",
         ),
         ("--numbering=snowflake", "[possible values: redis, mysql]"),
         ("--key-prefix=Chat", "not 1 to 40 of a-z, 0-9 and hyphen"),

@@ -122,7 +122,8 @@ impl System {
         Self {
             database,
             api: api.with_journal(ports.journal.clone()),
-            worker: WorkerPorts {files: Default::default(),
+            worker: WorkerPorts {
+                files: Default::default(),
                 store: store.clone(),
                 writer: store,
                 numbers: Arc::new(SqlNumbers::new(worker)),
