@@ -735,7 +735,7 @@ spec:
                     properties:
                       maxBytes:
                         default: 26214400
-                        description: Maximum size of a file.
+                        description: Maximum size of a file, in bytes.
                         format: int64
                         maximum: 1073741824.0
                         minimum: 1.0
@@ -1120,7 +1120,10 @@ spec:
                     nullable: true
                     properties:
                       keepGatewayTimeout:
-                        description: "With spec.s3, the route turns off the timeout for requests, because an upload can take ten minutes. If true, it does not: for gateways that refuse routes with timeouts."
+                        description: >-
+                          Keep the request timeout of the gateway. By default, a route with spec.s3 turns
+                          it off, because an upload can take ten minutes. Set this if the gateway refuses
+                          routes with timeouts.
                         type: boolean
                       parentRefs:
                         description: The Gateways it attaches to.
@@ -7395,7 +7398,7 @@ spec:
                     type: integer
                 type: object
               retentionDays:
-                description: "Days after which messages are removed for good. Absent: never, even if it was set through the API."
+                description: "Days after which messages are removed for good. Absent: messages do not expire, and a value that was set through the API is removed."
                 format: int32
                 maximum: 36500.0
                 minimum: 1.0

@@ -187,8 +187,9 @@ Some lines are changed so that they can be imported; these are counted, and list
 
 The lines of a chat are imported in order, many chats in parallel. Each request has an idempotency
 key derived from the import's id, the chat, the line's number (or its position) and its content:
-if you rerun an interrupted import, nothing is added twice. Members, profiles and reactions are set again, which undoes later changes of them. Files are uploaded again; the
-server removes these copies after a day. Refused lines are reported with their number and reason,
+if you rerun an interrupted import, nothing is added twice, unless retention has removed it. Members,
+profiles and reactions are set again, which undoes later changes of them. Files are uploaded again;
+the server removes these copies after a day. Refused lines are reported with their number and reason,
 and the import continues; the exit code is then 1.
 
 Memory use is limited: about 64 MiB of lines, 600 bytes plus the name per chat, and 50 bytes per run
@@ -256,9 +257,12 @@ pub(crate) enum AppCommand {
     /// Set after how many days the messages of the application in --token are removed for good.
     #[command(after_help = "Example:\n  chatctl app set-retention --days 90")]
     SetRetention {
-        /// Counted from when a message was accepted [default: until it is deleted]
-        #[arg(long, value_name = "N")]
+        /// Days from when a message was accepted.
+        #[arg(long, value_name = "N", required_unless_present = "off")]
         days: Option<u32>,
+        /// Keep messages until they are deleted.
+        #[arg(long, conflicts_with = "days")]
+        off: bool,
     },
     /// Delete an application and all its chats; cannot be undone.
     Delete {
@@ -395,8 +399,8 @@ pub(crate) enum UserCommand {
         #[arg(long)]
         all: bool,
     },
-    /// Write all that is stored about a user as JSON Lines: profile, chats, messages with
-    /// their files, and reactions.
+    /// Write a user's profile, memberships, messages and reactions as JSON Lines, and save the
+    /// files of the messages.
     #[command(after_help = "Example:\n  chatctl user export ada ada.jsonl")]
     Export {
         user: String,

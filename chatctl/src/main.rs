@@ -137,7 +137,9 @@ async fn run_app_command(
             };
             app::set_rate_limit(&selected()?, output, &rates).await
         }
-        AppCommand::SetRetention { days } => app::set_retention(&selected()?, output, days).await,
+        AppCommand::SetRetention { days, off: _ } => {
+            app::set_retention(&selected()?, output, days).await
+        }
         AppCommand::Delete { application: token } => {
             app::delete(&client.application(&token), output).await
         }

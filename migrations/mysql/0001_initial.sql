@@ -254,7 +254,7 @@ CREATE TABLE IF NOT EXISTS files (
     PRIMARY KEY (app_id, id),
     KEY files_by_id (id),
     KEY files_by_chat (app_id, chat_number, state),
-    KEY files_by_uploader (app_id, uploader),
+    KEY files_by_uploader (app_id, uploader, state),
     KEY files_by_message (app_id, message_uid),
     KEY files_by_time (state, changed_at)
 ) ENGINE = InnoDB;

@@ -250,7 +250,7 @@ CREATE TABLE files (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX files_by_id ON files (id);
 CREATE INDEX files_by_chat ON files (app_id, chat_number, state);
-CREATE INDEX files_by_uploader ON files (app_id, uploader);
+CREATE INDEX files_by_uploader ON files (app_id, uploader, state);
 CREATE INDEX files_by_message ON files (app_id, message_uid);
 CREATE INDEX files_by_time ON files (state, changed_at);
 

@@ -5,7 +5,7 @@
 
 use adapters::directory::FileDirectory;
 use adapters::{database_file, sql};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use ops::files::upkeep;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -33,7 +33,7 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
     let mut text = format!("Copied {from} to {to}.\n");
     if !needed.is_empty() {
         let (source, target) = (
-            FileDirectory::new(files),
+            FileDirectory::new(files.clone()),
             FileDirectory::new(copies.clone()),
         );
         let mut logged = Instant::now();
@@ -53,12 +53,21 @@ pub(crate) async fn backup(data_dir: &Path, file: &Path) -> Result<String> {
         };
         text += &format!(
             "Copied {} files to {}; restore that directory as files beside chat.db.\n",
-            needed.len() - missing,
+            needed.len() - missing.len(),
             copies.display()
         );
-        if missing > 0 {
+        if !missing.is_empty() {
+            let mut live = sql::files_of(&database).await?;
+            live.retain(|(file, _)| missing.binary_search(file).is_ok());
+            ensure!(
+                live.is_empty(),
+                "{to} was written, but the bytes of {} files are missing in {}; put them back from an earlier backup",
+                live.len(),
+                files.display()
+            );
             text += &format!(
-                "{missing} files were deleted during the backup; it has their messages without them.\n"
+                "{} files were deleted during the backup; their messages still list them.\n",
+                missing.len()
             );
         }
     }

@@ -9,7 +9,7 @@ use reqwest::Method;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use testkit::client::{Client, application_of, token_of};
+use testkit::client::{Client, application_of};
 use testkit::cluster::{Cluster, Role, Size};
 use testkit::eventually::eventually;
 use testkit::program::Program;
@@ -218,7 +218,14 @@ async fn one_process_keeps_nothing_of_an_erased_user() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_keeps_nothing_of_an_erased_user_also_after_a_replay() {
-    let settings = [&SHORT_TIMES[..], &[("CHAT_JOURNAL_MAX_AGE_SECONDS", "90")]].concat();
+    let settings = [
+        &SHORT_TIMES[..],
+        &[
+            ("CHAT_JOURNAL_MAX_AGE_SECONDS", "90"),
+            ("CHAT_INDEX_SHARDS", "1"),
+        ],
+    ]
+    .concat();
     let signing_key = [("CHAT_SIGNING_KEY", "the-key-that-signs-the-tokens-of-users")];
     let size = Size {
         apis: 1,
@@ -275,10 +282,8 @@ async fn a_cluster_keeps_nothing_of_an_erased_user_also_after_a_replay() {
     expect_marks("the bucket", || places::bucket(&cluster), &[BYTES]).await;
     // Redis has only hashes of users and texts.
     let redis = places::redis(&cluster).await;
-    assert!(
-        String::from_utf8_lossy(&redis).contains(token_of(&user.chat))
-            && marks_in(redis).is_empty()
-    );
+    assert!(String::from_utf8_lossy(&redis).contains(":claims:"));
+    assert_eq!(marks_in(redis), [].into());
 
     user.erase_while_sending().await;
     user.backend = restore(&mut cluster, &user.backend, &[]).await;

@@ -175,7 +175,7 @@ async fn after_a_kill_at_any_step_each_message_has_its_file_and_all_other_bytes_
 }
 
 #[tokio::test]
-async fn a_backup_has_the_files_and_a_killed_upload_leaves_nothing_for_good() {
+async fn a_backup_has_the_files_and_the_bytes_of_a_killed_upload_are_deleted() {
     use sqlx::{Connection, Executor};
     use tokio::io::AsyncWriteExt;
 

@@ -30,7 +30,7 @@ async fn let_days_pass(system: &System, days: i64) {
 }
 
 #[tokio::test]
-async fn old_messages_leave_with_one_event_and_their_numbers_are_gone() {
+async fn expired_messages_are_removed_with_one_event_and_return_410() {
     let system = start_system().await;
     let chat = system.create_chat().await;
     let (application, messages) = (application_of(&chat), format!("{chat}/messages"));

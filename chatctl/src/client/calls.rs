@@ -285,25 +285,47 @@ impl ApplicationClient<'_> {
     }
 
     pub(crate) async fn upload(&self, chat: u64, name: &str, bytes: Vec<u8>) -> Result<File> {
-        let request = Request {
+        let request = |bytes: Vec<u8>| Request {
             method: Method::POST,
             path: self.chat_path(chat, &["files"]),
             query: vec![("name", name.to_owned())],
             file: Some(bytes.into()),
             ..Request::default()
         };
-        Ok(self.client.send(&request).await?.body)
+        let size = bytes.len();
+        match self.client.send(&request(bytes)).await {
+            // A server that refuses a large body closes the connection. An empty one gets the reason.
+            Err(Error::Unreachable { .. }) => {
+                match self.client.send::<File>(&request(Vec::new())).await {
+                    Err(Error::Refused(refusal)) if refusal.is(ProblemType::InvalidRequest) => {
+                        Err(Error::Incomplete(format!(
+                            "the server closed the connection during the upload of {name:?}; check that it accepts this type, and {size} bytes"
+                        )))
+                    }
+                    refused => refused.map(|response| response.body),
+                }
+            }
+            uploaded => uploaded.map(|response| response.body),
+        }
     }
 
-    /// With a new URL, because an export can take hours. `None` if the file was removed.
-    pub(crate) async fn download(&self, chat: u64, id: &str) -> Result<Option<Bytes>> {
+    /// `None` if it was removed.
+    pub(crate) async fn file(&self, chat: u64, id: &str) -> Result<Option<File>> {
         match self
             .client
             .get(self.chat_path(chat, &["files", id]), vec![])
             .await
         {
             Err(Error::Refused(refusal)) if refusal.is(ProblemType::NotFound) => Ok(None),
-            file => self.client.download(&file?).await,
+            file => file.map(Some),
+        }
+    }
+
+    /// With a new URL, because an export can take hours. `None` if the file or its bytes are gone.
+    pub(crate) async fn download(&self, chat: u64, id: &str) -> Result<Option<Bytes>> {
+        match self.file(chat, id).await? {
+            Some(file) => self.client.download(&file).await,
+            None => Ok(None),
         }
     }
 

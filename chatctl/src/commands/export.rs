@@ -78,6 +78,7 @@ async fn write_to(
             .clone()
             .or_else(|| partial.as_ref().map(|_| format!("{file}.files").into())),
         files_left_out: 0,
+        files_missing: 0,
         bar: progress_bar(to_terminal),
         messages: 0,
     };
@@ -90,8 +91,15 @@ async fn write_to(
             count(export.files_left_out, "file")
         );
     }
+    let has_all_files = match export.files_missing {
+        0 => Ok(()),
+        missing => Err(Error::Incomplete(format!(
+            "the export lacks {}; tell the administrator of the server",
+            count(missing, "file")
+        ))),
+    };
     let Some(partial) = partial else {
-        return exported;
+        return exported.and(has_all_files);
     };
     if exported.is_err() {
         // The error of the export matters more than a file that is left over.
@@ -100,7 +108,9 @@ async fn write_to(
     }
     // Replaces the file that a symbolic link points to, not the link.
     let target = fs::canonicalize(file).unwrap_or_else(|_| file.into());
-    fs::rename(&partial, target).map_err(|error| Error::io(file, error))
+    fs::rename(&partial, target)
+        .map_err(|error| Error::io(file, error))
+        .and(has_all_files)
 }
 
 /// The file to write to until the export is complete, so that a failed one does not replace an
@@ -248,6 +258,8 @@ struct Export<'a> {
     /// For the files of messages.
     folder: Option<PathBuf>,
     files_left_out: u64,
+    /// Those whose bytes the server has lost.
+    files_missing: u64,
     bar: ProgressBar,
     messages: u64,
 }
@@ -397,18 +409,20 @@ impl Export<'_> {
             return Ok(());
         };
         for file in &message.files {
+            let (chat, application) = (message.chat_number, self.application);
             let (Some(path), Some(bytes)) = (
                 path_of(folder, &file.id),
-                self.application
-                    .download(message.chat_number, &file.id)
-                    .await?,
+                application.download(chat, &file.id).await?,
             ) else {
-                self.bar.suspend(|| {
-                    eprintln!(
-                        "the file {} was removed during the export",
-                        file.id.escape_debug()
-                    )
-                });
+                let is_lost = application.file(chat, &file.id).await?.is_some();
+                self.files_missing += u64::from(is_lost);
+                let why = if is_lost {
+                    "has no bytes on the server"
+                } else {
+                    "was removed during the export"
+                };
+                self.bar
+                    .suspend(|| eprintln!("the file {} {why}", file.id.escape_debug()));
                 continue;
             };
             let saved = fs::create_dir_all(folder).and_then(|()| fs::write(&path, bytes));

@@ -31,7 +31,12 @@ pub(crate) async fn send(
         let bytes = std::fs::read(&path)
             .map_err(|error| Error::io(format!("--file {}", path.display()), error))?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        ids.push(application.upload(chat.number, &name, bytes).await?.id);
+        let uploaded = application.upload(chat.number, &name, bytes).await;
+        ids.push(
+            uploaded
+                .inspect_err(|_| output.print_note(&format!("{name:?} was not uploaded.")))?
+                .id,
+        );
     }
     let new = NewMessage {
         files: ids,

@@ -171,10 +171,16 @@ impl Writer<'_> {
         })
     }
 
-    /// Returns their ids. A file that is missing or refused does not cost its message.
+    /// Returns their ids. If a file is missing or refused, its message is imported without it.
     async fn upload_files(&self, changes: &mut Vec<String>) -> Result<Vec<String>> {
         let mut ids = Vec::new();
         for file in &self.outgoing.message.files {
+            if !self.folder.is_dir() {
+                return Err(Error::Usage(format!(
+                    "a message has files, but {} is not a folder; name theirs with --files, or an empty one to leave them out",
+                    self.folder.display()
+                )));
+            }
             // A link could lead to any file of this machine.
             let path = path_of(self.folder, &file.id).filter(|path| !path.is_symlink());
             let Some(bytes) = path.and_then(|path| std::fs::read(path).ok()) else {

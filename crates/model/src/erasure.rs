@@ -8,7 +8,7 @@ use sha2::Sha256;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Erasure {
     pub app: AppId,
-    /// That of the application, to remove it from caches.
+    /// The application's token, to invalidate its cache entry.
     pub token: Token,
     pub user: User,
     /// What was accepted up to this time is erased, and tokens from before are refused.

@@ -31,7 +31,7 @@ pub struct File {
     /// The width and height of an image, in pixels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dimensions: Option<(u32, u32)>,
-    /// Signs its URLs. So whatever shows a message can do that, and a URL ends with its file.
+    /// Signs its URLs. It is stored with the message, so signing needs no look-up.
     pub secret: [u8; 16],
 }
 

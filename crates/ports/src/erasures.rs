@@ -30,7 +30,7 @@ pub trait Erasures: Send + Sync {
     /// one of the same user. `NotFound` if the application is deleted.
     async fn begin_erasure(&self, erasure: &Erasure) -> Result<()>;
 
-    /// Of the last erasure of this user, until `Upkeep::remove_old` has removed it.
+    /// The status of the user's last erasure, until `Upkeep::remove_old` has removed it.
     async fn erasure(&self, tenant: TenantId, user: &User) -> Result<Option<ErasureStatus>>;
 
     /// Some erasures in progress whose `erased_at` has passed, of several applications.

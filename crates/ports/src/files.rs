@@ -53,7 +53,8 @@ pub struct FileRow {
 /// Files also leave with their chat and application.
 #[async_trait]
 pub trait FileRows: Send + Sync {
-    /// Adds the row of an upload. `NotFound` if the application is deleted.
+    /// Adds the row of an upload. `NotFound` if the application is deleted, and `Forbidden` if
+    /// the user has too many unused files.
     async fn begin_upload(
         &self,
         tenant: TenantId,
@@ -63,7 +64,7 @@ pub trait FileRows: Send + Sync {
         now: Millis,
     ) -> Result<()>;
 
-    /// All bytes are stored. `Gone` if the row was removed meanwhile.
+    /// All bytes are stored. `Gone` if the row was removed or the chat was deleted meanwhile.
     async fn end_upload(&self, tenant: TenantId, file: &File, now: Millis) -> Result<()>;
 
     /// Marks a file as removed. If it has no row, it gets one.

@@ -191,7 +191,7 @@ pub struct Serving {
     /// open files is too low. 0 to 100000.
     #[arg(long, env = "CHAT_MAX_STREAMS", default_value = "10000", value_parser = value_parser!(u32).range(0..=100_000))]
     pub max_streams: u32,
-    /// The size of the largest file. 1 to 1073741824.
+    /// Maximum size of a file, in bytes. 1 to 1073741824.
     #[arg(long, env = "CHAT_MAX_FILE_BYTES", default_value = "26214400", value_parser = value_parser!(u64).range(1..=1 << 30))]
     pub max_file_bytes: u64,
     /// The media types that files may have, as their bytes show them, separated by commas. Unset:

@@ -144,7 +144,7 @@ pub enum AuthMode {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Files {
-    /// Maximum size of a file.
+    /// Maximum size of a file, in bytes.
     #[schemars(range(min = 1, max = 1_073_741_824))]
     pub max_bytes: i64,
     /// Media types that may be uploaded, such as image/* or application/pdf. Empty: all.

@@ -58,7 +58,7 @@ pub struct ChatApplicationSpec {
     /// Requests per second. A rate that is absent is that of the ChatSystem, even if it was set through the API.
     #[serde(default)]
     pub rate_limit: ApplicationRateLimit,
-    /// Days after which messages are removed for good. Absent: never, even if it was set through the API.
+    /// Days after which messages are removed for good. Absent: messages do not expire, and a value that was set through the API is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 36_500))]
     pub retention_days: Option<i32>,

@@ -111,7 +111,7 @@ pub struct HttpRoute {
     /// The Gateways it attaches to.
     #[schemars(length(min = 1, max = 8))]
     pub parent_refs: Vec<ParentReference>,
-    /// With spec.s3, the route turns off the timeout for requests, because an upload can take ten minutes. If true, it does not: for gateways that refuse routes with timeouts.
+    /// Keep the request timeout of the gateway. By default, a route with spec.s3 turns it off, because an upload can take ten minutes. Set this if the gateway refuses routes with timeouts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_gateway_timeout: bool,
 }

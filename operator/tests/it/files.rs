@@ -68,7 +68,7 @@ fn the_ingress_allows_uploads_if_there_is_s3_and_users_can_override_it() {
 }
 
 #[test]
-fn a_route_turns_off_the_timeout_only_for_uploads_and_if_it_may() {
+fn a_route_with_s3_turns_off_the_timeout_unless_keep_gateway_timeout_is_set() {
     for (has_s3, keep, expected) in [
         (true, false, json!({ "request": "0s" })),
         (true, true, json!(null)),

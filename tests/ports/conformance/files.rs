@@ -108,7 +108,7 @@ pub(crate) async fn a_file_is_bound_to_one_message_of_its_uploader_and_chat(stor
     tenant.expect_right_counts().await;
 }
 
-pub(crate) async fn files_leave_with_their_message_their_chat_and_their_application(store: Store) {
+pub(crate) async fn files_are_removed_with_their_message_chat_or_application(store: Store) {
     let (tenant, later) = (
         Tenant::with_chats(&store, 2).await,
         clock::now().plus(HOUR_MS),
@@ -226,4 +226,32 @@ pub(crate) async fn a_file_without_a_stored_message_is_removed_whatever_its_stat
     tenant.execute([delete_chat(tenant.chat(1), 1)]).await;
     store.fold().await;
     assert_eq!(tenant.used().await, Usage::default());
+}
+
+pub(crate) async fn an_upload_is_refused_after_100_unsent_ones_and_after_the_delete_of_its_chat(
+    store: Store,
+) {
+    let (tenant, ada, late) = (Tenant::with_chats(&store, 1).await, user("ada"), new_file());
+    let begin = |id| {
+        store
+            .all
+            .begin_upload(tenant.id, number(1), id, Some(&ada), NOW)
+    };
+    let sent = tenant.upload(1, "ada").await;
+    for _ in 1..100 {
+        retry(|| begin(new_uid())).await;
+    }
+    assert!(matches!(begin(late.id).await, Err(Error::Forbidden(_))));
+    tenant.upload(1, "bob").await;
+    tenant
+        .bind(1, "ada", &[sent.id], new_uid())
+        .await
+        .expect("bind_files");
+    retry(|| begin(late.id)).await;
+
+    tenant.execute([delete_chat(tenant.chat(1), 1)]).await;
+    assert!(matches!(
+        store.all.end_upload(tenant.id, &late, NOW).await,
+        Err(Error::Gone)
+    ));
 }

@@ -40,11 +40,12 @@ macro_rules! promises_of_the_store {
         );
         $each!(files:
             a_file_is_bound_to_one_message_of_its_uploader_and_chat,
-            files_leave_with_their_message_their_chat_and_their_application,
+            an_upload_is_refused_after_100_unsent_ones_and_after_the_delete_of_its_chat,
+            files_are_removed_with_their_message_chat_or_application,
             a_file_without_a_stored_message_is_removed_whatever_its_state,
         );
         $each!(retention:
-            expired_messages_leave_with_all_that_belongs_to_them,
+            expired_messages_are_removed_with_their_dependent_rows,
             retention_stops_before_a_number_that_may_still_be_stored,
             a_chat_is_due_only_when_its_own_retention_or_else_that_of_its_application_ends,
         );

@@ -58,7 +58,7 @@ impl Tenant {
     }
 }
 
-pub(crate) async fn expired_messages_leave_with_all_that_belongs_to_them(store: Store) {
+pub(crate) async fn expired_messages_are_removed_with_their_dependent_rows(store: Store) {
     let tenant = Tenant::with_chats(&store, 1).await;
     let (file, key) = (tenant.upload(1, "ada").await, |message| {
         tenant.message(1, message)

@@ -1,6 +1,7 @@
 //! The commands for users, reactions and webhooks, and what an export keeps of them.
 
 use crate::chatctl::runner::{Chatctl, Server};
+use crate::standalone::backup::back_up;
 use crate::webhooks::{Fault, Receiver};
 use serde_json::{Value, json};
 use testkit::program::WEBHOOKS_TO_LOOPBACK;
@@ -171,6 +172,9 @@ async fn files_are_sent_exported_and_imported_and_a_user_is_exported_and_erased(
 
     let [all, of_ada] = ["all", "ada"].map(|name| server.write(name, ""));
     run(&original, &format!("export {all}"));
+    copy.run(&["import", &all, "--files", "elsewhere"])
+        .expect(2)
+        .expect_error("elsewhere is not a folder");
     for _ in 0..2 {
         run(&copy, &format!("import {all}"));
     }
@@ -186,6 +190,21 @@ async fn files_are_sent_exported_and_imported_and_a_user_is_exported_and_erased(
         Vec::from_iter(saved.map(|file| std::fs::read(file.unwrap().path()).unwrap())),
         [b"bytes"]
     );
+
+    std::fs::remove_dir_all(server.path("data/files")).unwrap();
+    original
+        .run(&["export", &all])
+        .expect(1)
+        .expect_error("the export lacks 1 file");
+    back_up(&server.path("data"), &server.path("copy.db"))
+        .await
+        .expect(1)
+        .expect_error("the bytes of");
+    let large = server.write("large", vec![0; 100 << 20]);
+    original
+        .run(&["send", "--chat", "9", "--file", &large])
+        .expect(1)
+        .expect_error("does not exist");
 
     assert!(run(&copy, "user erase ada --wait").ends_with("the user is erased\n"));
     assert_eq!(copy.contents(2), ["answer", "more"]);

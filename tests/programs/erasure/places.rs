@@ -95,7 +95,7 @@ pub(super) async fn tables(cluster: &Cluster) -> Vec<u8> {
     all
 }
 
-/// The name, if a segment has it as a term. The statistics of terms include deleted documents.
+/// The name, if the only shard has it as a term. The statistics of terms include deleted documents.
 pub(super) async fn author_in_index(cluster: &Cluster, author: &str) -> Vec<u8> {
     let (server, prefix) = (
         cluster.setting("CHAT_ELASTICSEARCH_URL"),

@@ -114,7 +114,7 @@ fn table(report: &Report) -> Result<String, std::fmt::Error> {
             (missing, "bytes are missing in the bucket"),
             (
                 orphans,
-                "it is in the bucket, but has no row; --repair removes it",
+                "it is in the bucket, but has no row; --repair marks it for deletion",
             ),
         ] {
             for file in files {

@@ -44,7 +44,8 @@ pub(crate) async fn copy(servers: &Servers, file: &Path) -> Result<()> {
             &bucket,
             &mut |done| progress("uploaded files", done as u64),
         )
-        .await?;
+        .await?
+        .len();
         ensure!(
             missing < files.len(),
             "the files of this database are not in {}",
@@ -53,7 +54,7 @@ pub(crate) async fn copy(servers: &Servers, file: &Path) -> Result<()> {
         if missing > 0 {
             tracing::warn!(
                 missing,
-                "some files are not in {}; their messages are copied without them",
+                "some files are not in {}; their messages still list them, but they cannot be downloaded",
                 directory.display()
             );
         }

@@ -84,7 +84,7 @@ async fn fold_and_purge(cluster: &Cluster, budget: Duration) -> Result<(u64, u64
 async fn explain_gaps(ports: &WorkerPorts, now: Millis, budget: Duration) -> Result<u64> {
     if !journal::is_database_complete(ports.journal.as_ref(), now).await? {
         tracing::warn!(
-            "no gaps are explained and no data expires, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
+            "gaps, retention and erasures wait, because the journal is being replayed or was not checked in the last minute; check that a messages worker runs"
         );
         return Ok(0);
     }

@@ -264,7 +264,7 @@ pub(super) async fn begin(tx: &mut Tx, erasure: &Erasure) -> Result<bool> {
     Ok(true)
 }
 
-/// Of those of these users who were erased.
+/// The status of each of these users who has an erasure.
 pub(super) async fn statuses(
     session: &mut Session,
     app: AppId,

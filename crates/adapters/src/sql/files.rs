@@ -5,6 +5,7 @@ use super::decode::{ColumnReader, LIVE, damaged};
 use super::file_states::{
     self, ATTACHED, BOUND, COLUMNS, FILE_KEY, REMOVED, UNUSED, UPLOADING, added_bytes,
 };
+use super::keys::CHAT_KEY;
 use super::ledger::write_ledger;
 use super::statement::insert;
 use super::{SqlStore, Tx};
@@ -15,6 +16,9 @@ use model::{
 };
 use ports::{FileRow, FileRows};
 use std::collections::HashSet;
+
+/// Of one user. The backend cannot see or delete them, and they count in its quota.
+const MAX_UNSENT: usize = 100;
 
 #[async_trait]
 impl FileRows for SqlStore {
@@ -28,6 +32,9 @@ impl FileRows for SqlStore {
     ) -> Result<()> {
         self.write(async |tx| {
             check_application(tx, tenant).await?;
+            if let Some(user) = uploader {
+                check_unsent(tx, tenant, user).await?;
+            }
             insert_empty(
                 tx,
                 FileKey {
@@ -50,6 +57,9 @@ impl FileRows for SqlStore {
             let sql = format!("SELECT chat_number FROM files WHERE {FILE_KEY} AND state = {UPLOADING}{}", tx.dialect().lock);
             let row = tx.fetch_optional(sql, (tenant, file.id)).await?.ok_or(Error::Gone)?;
             let chat = tenant.app().chat(ColumnReader::over(&row).number()?);
+// Its cleanup may have ended before this upload had a row.
+let sql = format!("SELECT state FROM chats WHERE {CHAT_KEY} AND state = {LIVE}");
+tx.fetch_optional(sql, chat).await?.ok_or(Error::Gone)?;
             let sql = format!("UPDATE files SET state = {UNUSED}, description = ?, size = ?, changed_at = ? WHERE {FILE_KEY}");
             tx.run(sql, (Files::new(std::slice::from_ref(file)), file.size, now, tenant, file.id)).await?;
             write_ledger(tx, &[added_bytes(chat, file.size.cast_signed())]).await
@@ -219,6 +229,20 @@ impl SqlStore {
             .map(|row| ColumnReader::over(row).file_key())
             .collect()
     }
+}
+
+/// Uploads that begin at the same time can exceed the limit.
+async fn check_unsent(tx: &mut Tx, tenant: TenantId, user: &User) -> Result<()> {
+    let sql = format!(
+        "SELECT state FROM files{} WHERE app_id = ? AND uploader = ? AND state < {BOUND} LIMIT {MAX_UNSENT}",
+        (tx.dialect().by_index)("files_by_uploader")
+    );
+    if tx.fetch_all(sql, (tenant, user)).await?.len() >= MAX_UNSENT {
+        return Err(Error::Forbidden(
+            "you have 100 uploads that were not sent with a message; send them, or wait a day until they are removed",
+        ));
+    }
+    Ok(())
 }
 
 async fn insert_empty(

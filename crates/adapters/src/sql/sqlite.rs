@@ -127,7 +127,7 @@ impl SqlStore {
             tracing::warn!(
                 scopes,
                 by,
-                "started from a backup: numbers continue higher. Keys, members and webhooks are as they were then: revoked keys and removed members are back, so revoke and remove them again"
+                "started from a backup: numbers continue higher. Keys, members and webhooks are as they were then: revoked keys and removed members are back, so revoke and remove them again. So are erased users"
             );
         }
         Ok(())
@@ -190,12 +190,13 @@ pub async fn backup(file: &Path, target: &Path) -> Result<()> {
     finished
 }
 
-/// The files that a database, which may be a backup, needs besides itself, with their sizes.
+/// The files that a database, which may be a backup, needs besides itself, ascending, with their
+/// sizes.
 pub async fn files_of(database: &Path) -> Result<Vec<(FileKey, u64)>> {
     let reading = async {
         let mut conn = SqliteConnection::connect_with(&options(database)).await?;
         let rows = conn
-            .fetch_all("SELECT app_id, id, size FROM files WHERE size > 0")
+            .fetch_all("SELECT app_id, id, size FROM files WHERE size > 0 ORDER BY app_id, id")
             .await?;
         conn.close().await.map(|()| rows)
     };

@@ -13,8 +13,13 @@ impl FileContent {
         let size = imagesize::blob_size(start)
             .ok()
             .filter(|_| media_type.starts_with("image/"));
-        let dimensions =
-            size.and_then(|size| size.width.try_into().ok().zip(size.height.try_into().ok()));
+        // A header can claim anything.
+        let side = |pixels: usize| {
+            u32::try_from(pixels)
+                .ok()
+                .filter(|it| (1..=1_000_000).contains(it))
+        };
+        let dimensions = size.and_then(|size| side(size.width).zip(side(size.height)));
         Self {
             media_type,
             dimensions,
@@ -58,6 +63,7 @@ mod tests {
                 dimensions: Some((3, 2))
             }
         );
+        assert_eq!(FileContent::of(b"GIF89a\0\0\0\0\0\0\0;").dimensions, None);
         let files: [&[u8]; 5] = [
             b"BMW and MZ",
             b"%PDF-1.7\n",

@@ -17,7 +17,7 @@ const FILES_PER_STEP: u32 = 100;
 const CONCURRENT_REMOVALS: usize = 3;
 const AUDIT_ROWS: u32 = 1_000;
 
-/// Returns of how many files it has deleted the bytes.
+/// Returns the number of files whose bytes were deleted.
 pub async fn run_pass(ports: &WorkerPorts, now: Millis, budget: Duration) -> Result<u64> {
     let rows = &*ports.store;
     let Some(store) = ports.files.as_deref() else {
@@ -139,14 +139,14 @@ async fn size_by_row(rows: &dyn FileRows, file: FileKey) -> Result<Option<u64>> 
         .map(|(_, size)| size))
 }
 
-/// Copies these files, which have these sizes. Returns how many of them `from` does not have.
+/// Copies these files, which have these sizes. Returns those that `from` does not have.
 pub async fn copy(
     files: &[(FileKey, u64)],
     from: &dyn FileStore,
     to: &dyn FileStore,
     progress: &mut (dyn FnMut(usize) + Send),
-) -> Result<usize> {
-    let mut missing = 0;
+) -> Result<Vec<FileKey>> {
+    let mut missing = Vec::new();
     for (done, &(file, size)) in files.iter().enumerate() {
         progress(done);
         for (part, start) in (0..).zip((0..size).step_by(PART_BYTES)) {
@@ -156,7 +156,7 @@ pub async fn copy(
             {
                 Err(Error::NotFound) => {
                     to.remove(file).await?;
-                    missing += 1;
+                    missing.push(file);
                     break;
                 }
                 chunks => chunks?.try_collect::<Vec<_>>().await?,

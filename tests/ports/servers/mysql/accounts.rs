@@ -123,11 +123,11 @@ async fn check_privileges(stores: [SqlStore; 3]) {
         webhooks: api.clone(),
     };
     each!(store:
-        retention::expired_messages_leave_with_all_that_belongs_to_them,
+        retention::expired_messages_are_removed_with_their_dependent_rows,
         retention::retention_stops_before_a_number_that_may_still_be_stored,
         retention::a_chat_is_due_only_when_its_own_retention_or_else_that_of_its_application_ends,
         files::a_file_is_bound_to_one_message_of_its_uploader_and_chat,
-        files::files_leave_with_their_message_their_chat_and_their_application,
+        files::files_are_removed_with_their_message_chat_or_application,
         files::a_file_without_a_stored_message_is_removed_whatever_its_state,
         erasures::an_erasure_removes_what_was_accepted_before_it_whenever_that_arrives,
         applications::a_new_application_is_found_by_its_token,
