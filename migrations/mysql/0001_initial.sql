@@ -75,6 +75,7 @@ CREATE TABLE IF NOT EXISTS chat_keys (
     KEY chat_keys_by_number (app_id, number)
 ) ENGINE = InnoDB;
 
+-- No other index begins with app_id: MySQL would then read pages of a chat from its first message on.
 CREATE TABLE IF NOT EXISTS messages (
     app_id BIGINT NOT NULL,
     chat_number BIGINT NOT NULL,
@@ -98,7 +99,7 @@ CREATE TABLE IF NOT EXISTS messages (
     updated_at BIGINT NOT NULL,
     PRIMARY KEY (app_id, chat_number, number),
     UNIQUE KEY messages_by_uid (uid, app_id),
-    KEY messages_by_author (app_id, author, chat_number, number)
+    KEY messages_by_author (author, app_id, chat_number, number)
 ) ENGINE = InnoDB;
 
 -- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
@@ -133,7 +134,7 @@ CREATE TABLE IF NOT EXISTS reactions (
     removed_at BIGINT,
     PRIMARY KEY (app_id, chat_number, message_number, user, emoji),
     KEY reactions_by_emoji (app_id, chat_number, message_number, state, emoji, user),
-    KEY reactions_by_user (app_id, user, state, chat_number, message_number, emoji),
+    KEY reactions_by_user (user, app_id, state, chat_number, message_number, emoji),
     KEY reactions_by_removal (removed_at)
 ) ENGINE = InnoDB;
 

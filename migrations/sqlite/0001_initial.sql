@@ -94,7 +94,7 @@ CREATE TABLE messages (
     PRIMARY KEY (app_id, chat_number, number)
 ) STRICT, WITHOUT ROWID;
 CREATE UNIQUE INDEX messages_by_uid ON messages (uid, app_id);
-CREATE INDEX messages_by_author ON messages (app_id, author, chat_number, number) WHERE author IS NOT NULL;
+CREATE INDEX messages_by_author ON messages (author, app_id, chat_number, number) WHERE author IS NOT NULL;
 
 -- When each live chat was last active: the highest created_at of its messages, or without any its own. last_number: its highest
 -- message, or 0. Deleted messages count for both.
@@ -129,7 +129,7 @@ CREATE TABLE reactions (
     PRIMARY KEY (app_id, chat_number, message_number, user, emoji)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX reactions_by_emoji ON reactions (app_id, chat_number, message_number, state, emoji, user);
-CREATE INDEX reactions_by_user ON reactions (app_id, user, state, chat_number, message_number, emoji);
+CREATE INDEX reactions_by_user ON reactions (user, app_id, state, chat_number, message_number, emoji);
 CREATE INDEX reactions_by_removal ON reactions (removed_at);
 
 -- How many live reactions a message has with each emoji, and with the emoji '' how many replies.

@@ -197,7 +197,7 @@ async fn the_first_two_people_on_a_new_server_meet_and_correct_what_they_wrote()
     write(&ada, "\u{200b}").await;
     let buttons = ".messages[data-at=end] .failed button";
     expect_texts(&ada, buttons, &["Try again", "Edit", "Discard"]).await;
-    let problem = "content is empty: send text that can be seen, or metadata";
+    let problem = "content is empty: send text that can be seen, metadata or files";
     expect_texts(&ada, ".pending small", &[problem]).await;
     ada.click(".failed button:nth-child(2)").await;
     write(&ada, "Good").await;
@@ -295,7 +295,7 @@ async fn the_example_page_repeats_a_failed_request_and_returns_a_refused_text() 
 
     // The server refuses a text that cannot be seen.
     write("\u{200b}").await;
-    let problem = "content is empty: send text that can be seen, or metadata";
+    let problem = "content is empty: send text that can be seen, metadata or files";
     expect_texts(&browser, "output", &[problem]).await;
     write("Bye").await;
     let texts = ["ada: Hello", "ada: Is anybody here?", "ada: \u{200b}Bye"];

@@ -238,13 +238,17 @@ fn described_faults(
         }
         return;
     }
-    match described.bodies.get(response.header("content-type")) {
+    let media_type = response.header("content-type");
+    let range = format!("{}/*", media_type.split('/').next().unwrap_or_default());
+    match described
+        .bodies
+        .get(media_type)
+        .or(described.bodies.get(&range))
+    {
+        Some(_) if !response.bytes.is_empty() => {}
         Some(schema) => faults.extend(schema.faults(&response.body)),
-        None if described.bodies.contains_key("*/*") => {}
-        None => faults.push(format!(
-            "{:?} is not a described media type",
-            response.header("content-type")
-        )),
+
+        None => faults.push(format!("{media_type:?} is not a described media type")),
     }
 }
 

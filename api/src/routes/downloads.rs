@@ -139,8 +139,12 @@ struct FileBytes(Vec<u8>);
     get,
     path = "/files/{file_id}",
     responses(
-        (status = 200, description = "The file.", body = FileBytes, content_type = "*/*"),
-        (status = 206, description = "The requested range.", body = FileBytes, content_type = "*/*"),
+        (status = 200, description = "The file.", content(
+            (FileBytes = "application/octet-stream"), (FileBytes = "image/*"), (FileBytes = "audio/*"), (FileBytes = "video/*"),
+        )),
+        (status = 206, description = "The requested range.", content(
+            (FileBytes = "application/octet-stream"), (FileBytes = "image/*"), (FileBytes = "audio/*"), (FileBytes = "video/*"),
+        )),
     ),
 )]
 async fn download_file(

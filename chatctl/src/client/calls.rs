@@ -294,7 +294,7 @@ impl ApplicationClient<'_> {
         };
         let size = bytes.len();
         match self.client.send(&request(bytes)).await {
-            // A server that refuses a large body closes the connection. An empty one gets the reason.
+            // The server closes the connection to refuse a large body. It answers an empty one.
             Err(Error::Unreachable { .. }) => {
                 match self.client.send::<File>(&request(Vec::new())).await {
                     Err(Error::Refused(refusal)) if refusal.is(ProblemType::InvalidRequest) => {

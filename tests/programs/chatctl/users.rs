@@ -173,7 +173,7 @@ async fn files_are_sent_exported_and_imported_and_a_user_is_exported_and_erased(
     let [all, of_ada] = ["all", "ada"].map(|name| server.write(name, ""));
     run(&original, &format!("export {all}"));
     copy.run(&["import", &all, "--files", "elsewhere"])
-        .expect(2)
+        .expect(1)
         .expect_error("elsewhere is not a folder");
     for _ in 0..2 {
         run(&copy, &format!("import {all}"));
@@ -201,10 +201,11 @@ async fn files_are_sent_exported_and_imported_and_a_user_is_exported_and_erased(
         .expect(1)
         .expect_error("the bytes of");
     let large = server.write("large", vec![0; 100 << 20]);
+    // The 413 may be lost when the connection is closed.
     original
-        .run(&["send", "--chat", "9", "--file", &large])
+        .run(&["send", "--chat", "2", "--file", &large])
         .expect(1)
-        .expect_error("does not exist");
+        .expect_error(" bytes");
 
     assert!(run(&copy, "user erase ada --wait").ends_with("the user is erased\n"));
     assert_eq!(copy.contents(2), ["answer", "more"]);

@@ -25,6 +25,7 @@ pub(super) async fn applications_are_created_shown_and_renamed(client: &Client) 
         "token": token, "name": "flat", "chats_count": 0,
         "quota": { "chats": null, "messages": null, "bytes": null }, "used": { "messages": 0, "bytes": 0 },
         "rate_limit": { "general": null, "create": null, "key": null, "users": null },
+        "retention_days": null,
         "created_at": created_at, "updated_at": updated_at,
     });
     assert_eq!(shown.body, expected);

@@ -135,7 +135,7 @@ pub(super) async fn messages_keep_every_field(client: &Client) {
     let expected = json!({
         "number": 1, "id": created.id(), "chat_number": 1, "content": content, "author": "ada",
         "metadata": { "a": [1, 2.5, null, { "b": "c" }] }, "reply_to": 77, "rev": 0,
-        "replies_count": 0, "reactions": [],
+        "files": [], "replies_count": 0, "reactions": [],
         "created_at": "2020-02-29T11:00:00.500Z", "updated_at": shown["updated_at"],
     });
     assert_eq!(shown, expected);

@@ -192,7 +192,8 @@ const DELETE_EVERYTHING: &str = "DELETE FROM applications; DELETE FROM api_keys;
     DELETE FROM chat_keys; DELETE FROM messages; DELETE FROM counts; \
     DELETE FROM count_ledger; DELETE FROM purges; DELETE FROM sequences; DELETE FROM number_jumps; DELETE FROM number_gaps; \
     DELETE FROM gap_watermarks; DELETE FROM preconditions; DELETE FROM feeds; DELETE FROM changes; \
-    DELETE FROM webhooks; DELETE FROM members; DELETE FROM sweeps";
+    DELETE FROM webhooks; DELETE FROM members; DELETE FROM sweeps; DELETE FROM files; DELETE FROM truncations; \
+    DELETE FROM erasures; DELETE FROM cleanups";
 
 impl Drop for Database {
     fn drop(&mut self) {
