@@ -60,7 +60,7 @@ impl ApiState {
             response_bytes: response_bytes.with_max_per_user(RESPONSE_BYTES_PER_USER),
             streams: streams.with_max_per_user(STREAMS_PER_USER),
             deliveries: Pool::new(PoolKind::Deliveries, 64),
-            upload_parts: Pool::new(PoolKind::UploadParts, 48).with_max_per_user(4),
+            upload_parts: Pool::new(PoolKind::UploadParts, 32).with_max_per_user(4),
             downloads: Pool::new(PoolKind::Downloads, 256).with_max_per_user(64),
         };
         Self {

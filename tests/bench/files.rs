@@ -80,7 +80,9 @@ pub(crate) async fn measure_uploads(
             .iter()
             .map(|token| upload(&application, token, &bytes)),
     ));
-    // Once, because a process keeps the memory of an earlier round.
+    // The messages of the other application need memory, too. It is read only once, because a
+    // process keeps the memory of an earlier round.
+    measure_other(&other).await?;
     let before = memory(process)?.resident_mb;
     for _ in 0..workload.rounds {
         measure_other(&other)

@@ -63,6 +63,7 @@ async fn no_caller_can_keep_another_one_out_of_any_pool() {
             PoolKind::Computations => searches(aggressor, victim, "query=a").await,
             PoolKind::CatchUps => old_events(aggressor, victim).await,
             PoolKind::UploadParts => unfinished_uploads(aggressor, victim).await,
+            PoolKind::FileWrites => many_uploads(aggressor, victim).await,
             PoolKind::Downloads => unread_downloads(aggressor, victim).await,
             PoolKind::Webhooks => hanging_webhooks(victim).await,
         }
@@ -223,7 +224,7 @@ async fn expect_to_overtake(victim: InProgress, begin: impl Fn() -> InProgress) 
     for _ in 0..QUEUED {
         let (request, count) = (begin(), count.clone());
         queued.spawn(async move {
-            if request.await.status() == 200 {
+            if request.await.status().is_success() {
                 count.send_modify(|count| *count += 1);
             }
         });
@@ -231,7 +232,7 @@ async fn expect_to_overtake(victim: InProgress, begin: impl Fn() -> InProgress) 
     // In a task, because the runtime polls the test itself only now and then.
     let overtaking = tokio::spawn(async move {
         served.changed().await.unwrap();
-        assert_eq!(victim.await.status(), 200);
+        assert!(victim.await.status().is_success());
         *served.borrow()
     });
     let served = timeout(TIMEOUT, overtaking).await.unwrap().unwrap();
@@ -305,6 +306,17 @@ async fn unfinished_uploads(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {
         .upload(&format!("{}/chats/1", victim.application), "a", "a")
         .await
         .expect(201);
+}
+
+async fn many_uploads(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {
+    let upload = |tenant: &Tenant<'_>| {
+        let request = tenant.request(
+            Method::POST,
+            &format!("{}/chats/1/files?name=a", tenant.application),
+        );
+        tenant.begin(request.body(Body::from("a")))
+    };
+    expect_to_overtake(upload(victim), || upload(aggressor)).await;
 }
 
 async fn unread_downloads(aggressor: &Tenant<'_>, victim: &Tenant<'_>) {

@@ -3,12 +3,13 @@
 //! `object_store` can use a directory too, but a crash leaves temporary files that it does not
 //! list.
 
+use admission::Pool;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use model::error::{Error, Result};
-use model::{AppId, FileKey, Uid};
+use model::{AppId, FileKey, PoolKind, Uid};
 use ports::{FileStore, PART_BYTES};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -16,17 +17,28 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 const CHUNK_BYTES: u64 = 128 * 1024;
 /// Files leave this much of the disk to the database, or a tenth of a smaller disk.
 const RESERVED_BYTES: u64 = 1 << 30;
 
+/// Few, because each commit of the database waits for the writes that the disk has before it.
+const WRITES: usize = 3;
+const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// Only its owner can read it. It is created with the first file.
-pub struct FileDirectory(PathBuf);
+pub struct FileDirectory {
+    root: PathBuf,
+    writes: Pool,
+}
 
 impl FileDirectory {
     pub fn new(root: PathBuf) -> Self {
-        Self(root)
+        Self {
+            root,
+            writes: Pool::new(PoolKind::FileWrites, WRITES),
+        }
     }
 
     /// The directory that belongs to a database: `files` beside `chat.db`, and `NAME.files` beside
@@ -39,7 +51,7 @@ impl FileDirectory {
     }
 
     fn path(&self, file: FileKey) -> PathBuf {
-        self.0
+        self.root
             .join(file.app.get().to_string())
             .join(file.id.to_string())
     }
@@ -57,6 +69,7 @@ impl FileStore for FileDirectory {
                 error
             }
         };
+        let _turn = self.writes.acquire(TURN_TIMEOUT).await?;
         blocking(move || put(&path, part, &bytes))
             .await
             .map_err(is_away)
@@ -94,7 +107,7 @@ impl FileStore for FileDirectory {
     }
 
     fn list(&self) -> BoxStream<'static, Result<(FileKey, u64)>> {
-        let root = self.0.clone();
+        let root = self.root.clone();
         let listing = async move { or_default(blocking(move || list(&root)).await) };
         stream::once(listing)
             .map_ok(|files| stream::iter(files).map(Ok))

@@ -29,6 +29,8 @@ pub enum PoolKind {
     CatchUps,
     /// The parts of uploads that are in memory.
     UploadParts,
+    /// Parts that are being written to the data directory.
+    FileWrites,
     /// Files that are being sent to clients.
     Downloads,
     /// Requests to webhooks.
