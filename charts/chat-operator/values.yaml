@@ -92,7 +92,8 @@ servers:
     database: chat
     arguments: [--disable-log-bin, --max-connections=500, --innodb-buffer-pool-size=256M]
     storage: 8Gi
-    resources: {requests: {cpu: 100m, memory: 768Mi}}
+    # On a busy node, processor time is shared in proportion to the requests, and all other pods wait for this one.
+    resources: {requests: {cpu: 500m, memory: 768Mi}}
   redis:
     image: redis:8
     storage: 1Gi
@@ -101,7 +102,7 @@ servers:
     image: rabbitmq:4-management
     # For the queues, and for the journal, which takes up to 2Gi by default.
     storage: 8Gi
-    resources: {requests: {cpu: 100m, memory: 256Mi}}
+    resources: {requests: {cpu: 200m, memory: 256Mi}}
   elasticsearch:
     image: elasticsearch:8.19.21
     javaOptions: -Xms512m -Xmx512m
