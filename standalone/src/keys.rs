@@ -93,7 +93,8 @@ mod tests {
             signing_keys(dir.path())
                 .unwrap()
                 .verify(&token, "APP", None, Millis::new(0));
-        assert_eq!(user_after_restart.unwrap().user, user);
+        let verified = user_after_restart.map(|token| (token.user, token.key));
+        assert_eq!(verified, Ok((user, None)));
         std::fs::write(dir.path().join(SIGNING_KEY), "incomplete").unwrap();
         let keys = signing_keys(dir.path()).unwrap();
         assert!(keys.verify(&token, "APP", None, Millis::new(0)).is_err());
