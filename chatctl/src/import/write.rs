@@ -196,10 +196,7 @@ impl Writer<'_> {
                 .await
             {
                 Ok(uploaded) => ids.push(uploaded.id),
-                Err(Error::Refused(refusal))
-                    if refusal.is_caused_by_content()
-                        || refusal.is(ProblemType::UnsupportedMediaType) =>
-                {
+                Err(Error::Refused(refusal)) if refusal.is_caused_by_content() => {
                     changes.push(format!("a file is left out: {refusal}"));
                 }
                 Err(error) => return Err(error),
