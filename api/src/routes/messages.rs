@@ -52,7 +52,14 @@ impl RequestBody for NewMessage {
                 author,
                 reply_to: fields
                     .about("The number of a message of this chat; the message need not exist.")
-                    .optional("reply_to"), files: None }, files: fields.optional("files").map(|FileIds(ids)| ids).unwrap_or_default(), sender: None,
+                    .optional("reply_to"),
+                files: None,
+            },
+            files: fields
+                .optional("files")
+                .map(|FileIds(ids)| ids)
+                .unwrap_or_default(),
+            sender: None,
             created_at: fields
                 .about("For imports. At most five minutes in the future, which becomes the current time.")
                 .optional("created_at"),
